@@ -33,10 +33,8 @@ func (ts *Transactions) readHalf(req *End, use func(record.View, *record.Message
 	if found || !errors.Is(err, ErrNoMessage) {
 		return err
 	}
-	low, _ := ts.s.store.LogRange()
-	deleted := 0 <= req.PhyOffset && req.PhyOffset < low
 	at, givenUp := ts.s.tables.CopyOfHalf(req.QueueOffset)
-	if !deleted || !givenUp || req.byOperator {
+	if !ts.isBelowLog(req.PhyOffset) || !givenUp || req.byOperator {
 		return err
 	}
 	if unread := ts.visitRecord(record.CheckMaxTopic, at, func(copied record.View) {

@@ -118,14 +118,15 @@ func TestEndAfterTheHalfMessageIsDeleted(t *testing.T) {
 		denied := errors.New("denied")
 		refused(denied, func(e *messaging.End) { e.May = func(*record.Message) error { return denied } })
 		is(t, n.end(lost, "p", true), messaging.ErrNoMessage)
-		is(t, n.end(resumed, "p", true), messaging.ErrResumed)
-		n.delivers(2)
+		n.awaitIndex()
+		is(t, n.end(resumed, "p", true), nil)
+		n.delivers(2, "resumed")
 
 		is(t, n.end(yes, "p", true), nil)
 		is(t, n.end(no, "p", false), nil)
 		is(t, n.end(yes, "p", true), messaging.ErrNoMessage)
 		is(t, n.end(no, "p", true), messaging.ErrNoMessage)
-		n.delivers(0, "yes")
+		n.delivers(0, "resumed", "yes")
 	})
 }
 
@@ -209,7 +210,7 @@ func TestResumedTransactionIsDeliveredOnce(t *testing.T) {
 		copied := n.giveUp(half)
 		is(t, n.resume(copied), nil)
 		is(t, n.resume(copied), messaging.ErrNotResumable)
-		is(t, n.end(half, "p", true), messaging.ErrResumed)
+		is(t, n.end(half, "p", false), messaging.ErrResumed)
 		n.delivers(0)
 		again := n.stored(record.HalfTopic, 0, 1)
 		is(t, n.end(&messaging.Send{PhyOffset: again.PhyOffset, QueueOffset: 1}, "p", true), nil)

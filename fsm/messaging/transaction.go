@@ -2,8 +2,10 @@ package messaging
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"strconv"
+	"sync"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
@@ -13,7 +15,10 @@ import (
 )
 
 // Transactions ends transactions for producers, and shows and decides the open transactions for operators.
-type Transactions struct{ s *Service }
+type Transactions struct {
+	s           *Service
+	lostCommits sync.Map // has the queue offsets of the half messages whose loss this node has counted
+}
 
 // End names a half message and the outcome of its transaction.
 type End struct {
@@ -36,6 +41,7 @@ type End struct {
 // end fails with ErrCommitted or ErrRolledBack. It calls done once, perhaps before it returns. It does not wait for
 // the bucket, so the caller fetches the half message first.
 func (ts *Transactions) End(req End, done func(error)) {
+	producerCommits := req.Commit && !req.byOperator
 	err := ts.readHalf(&req, func(v record.View, half *record.Message) error {
 		if err := req.check(half); err != nil {
 			return err
@@ -43,6 +49,15 @@ func (ts *Transactions) End(req End, done func(error)) {
 		var destinations destination.Checker
 		if err := destinations.Check(ts.s.store, ts.s.tables, v); err != nil {
 			return ts.s.typed(err)
+		}
+		if producerCommits {
+			switch at, resumed, err := ts.resumedAs(half); {
+			case err != nil:
+				return err
+			case resumed:
+				ts.End(End{PhyOffset: at.PhyOffset, QueueOffset: at.QueueOffset, Group: req.Group, Commit: true}, done)
+				return nil
+			}
 		}
 		outcome, err := ts.outcomeOf(&req, half)
 		if err != nil {
@@ -64,7 +79,9 @@ func (ts *Transactions) End(req End, done func(error)) {
 		}
 		return ts.proposeEnd(&req, ts.endCommand(half, outcome), done)
 	})
-	if err != nil {
+	if producerCommits && errors.Is(err, ErrNoMessage) {
+		ts.countLostCommit(&req, func(uncounted error) { done(cmp.Or(uncounted, err)) })
+	} else if err != nil {
 		done(err)
 	}
 }

@@ -1,0 +1,73 @@
+package messaging_test
+
+import (
+	"testing"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/scripts/testkit"
+)
+
+// reopen gives a transaction up and resumes it. It returns the new half message.
+func (n *node) reopen(half *messaging.Send) *messaging.Send {
+	n.t.Helper()
+	is(n.t, n.resume(n.giveUp(half)), nil)
+	n.awaitIndex()
+	again := n.stored(record.HalfTopic, 0, n.Span(record.HalfTopic, 0).End-1)
+	return &messaging.Send{PhyOffset: again.PhyOffset, QueueOffset: again.QueueOffset}
+}
+
+func TestACommitFollowsItsTransactionToTheNewID(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newOutcomeNode(t)
+		open, presumed, twice := n.open("open"), n.open("presumed"), n.open("twice")
+		givenUp, rolledBack := n.open("given-up"), n.open("rolled-back")
+		reopened := n.reopen(open)
+		is(t, n.rollBackForCheck(n.reopen(presumed)), nil)
+		n.reopen(n.reopen(twice))
+		n.giveUp(n.reopen(givenUp))
+		is(t, n.Transactions.Decide(n.reopen(rolledBack).PhyOffset, false, nil), nil)
+
+		is(t, n.end(open, "other", true), messaging.ErrWrongProducerGroup)
+		n.delivers(1)
+		for range 2 {
+			for _, half := range []*messaging.Send{open, presumed, twice, givenUp, reopened} {
+				is(t, n.end(half, "p", true), nil)
+			}
+			is(t, n.end(rolledBack, "p", true), messaging.ErrRolledBack)
+		}
+		n.delivers(0, "open", "presumed", "twice", "given-up")
+	})
+}
+
+func TestACommitOfADeletedPresumedRollbackCountsAsLost(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newOutcomeNode(t)
+		presumed, committed, rolledBack := n.open("presumed"), n.open("committed"), n.open("rolled-back")
+		is(t, n.rollBackForCheck(presumed), nil)
+		is(t, n.rollBackForCheck(committed), nil)
+		is(t, n.end(committed, "p", true), nil)
+		is(t, n.end(rolledBack, "p", false), nil)
+		n.fillSegment("T")
+		kept := n.open("kept")
+		is(t, n.rollBackForCheck(kept), nil)
+		n.change(command.LogTrim{MinOffset: n.raft.Store.SegmentSize()})
+		eventually(t, "the trim", func() bool { return n.Span(record.HalfTopic, 0).First == kept.QueueOffset })
+
+		refusedWithLosses := func(half *messaging.Send, commit bool, want int64) {
+			t.Helper()
+			is(t, n.end(half, "p", commit), messaging.ErrNoMessage)
+			if got := n.raft.Tables.Losses().Messages.Disk; got != want {
+				t.Fatalf("%d messages count as lost, want %d", got, want)
+			}
+		}
+		refusedWithLosses(committed, true, 0)
+		refusedWithLosses(rolledBack, true, 0)
+		refusedWithLosses(presumed, false, 0)
+		refusedWithLosses(&messaging.Send{PhyOffset: presumed.PhyOffset, QueueOffset: kept.QueueOffset}, true, 0)
+		refusedWithLosses(&messaging.Send{PhyOffset: kept.PhyOffset + 1, QueueOffset: presumed.QueueOffset}, true, 0)
+		refusedWithLosses(presumed, true, 1)
+		refusedWithLosses(presumed, true, 1)
+	})
+}
