@@ -1,6 +1,8 @@
 package messaging
 
 import (
+	"fmt"
+
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 )
@@ -21,14 +23,36 @@ func (ts *Transactions) resumedAs(half *record.Message) (at command.Result, foun
 	return ts.laterCopy(half, record.HalfTopic, half.PhyOffset)
 }
 
+// reportDeletedHalf tells the operator of a producer's commit that has found no half message, unless the transaction
+// had a final outcome. It calls done once, perhaps before it returns.
+func (ts *Transactions) reportDeletedHalf(req *End, done func(error)) {
+	switch outcome := ts.s.tables.HalfOutcome(req.QueueOffset); {
+	case !ts.isBelowLog(req.PhyOffset), req.MayPublishAny != nil && !req.MayPublishAny():
+	case outcome == command.GivenUp:
+		ts.warnOfUnmatchedCommit(req)
+	case outcome == command.Presumed:
+		ts.countLostCommit(req, done)
+		return
+	}
+	done(nil)
+}
+
+// warnOfUnmatchedCommit logs the refusal of a producer's commit for a transaction that was given up. It counts no loss,
+// because the transaction may have been committed under a new id.
+func (ts *Transactions) warnOfUnmatchedCommit(req *End) {
+	if !req.Commit || req.byOperator {
+		return
+	}
+	if ok, suppressed := ts.unmatchedCommits.Allow(ts.s.Now()); ok {
+		ts.s.Logger.Warn("refused the commit of a transaction that was given up; check whether its message has arrived",
+			append(req.logFields(), "suppressed", suppressed)...)
+	}
+}
+
 // countLostCommit records a loss if a commit follows a presumed rollback whose half message retention has deleted. The
 // deletion could not count it, because nearly all presumed rollbacks are right. The half message was still needed, so
 // it counts like a message that a full disk has deleted. countLostCommit calls done once, perhaps before it returns.
 func (ts *Transactions) countLostCommit(req *End, done func(error)) {
-	if !ts.isBelowLog(req.PhyOffset) || ts.s.tables.HalfOutcome(req.QueueOffset) != command.Presumed {
-		done(nil)
-		return
-	}
 	var exists bool
 	err := ts.visitRecord(record.HalfTopic, req.QueueOffset, func(record.View) { exists = true })
 	if err != nil || exists {
@@ -40,7 +64,7 @@ func (ts *Transactions) countLostCommit(req *End, done func(error)) {
 		return
 	}
 	ts.s.Logger.Warn("a committed message is lost: its rollback was presumed, and retention has deleted it since",
-		"producer-group", req.Group, "queue-offset", req.QueueOffset, "phy-offset", req.PhyOffset)
+		req.logFields()...)
 	loss := command.TopicsCut{
 		Losses: []command.Loss{{Topic: record.HalfTopic, ByDisk: 1}},
 		Millis: ts.s.Now().UnixMilli(),
@@ -54,6 +78,12 @@ func (ts *Transactions) countLostCommit(req *End, done func(error)) {
 	if err := ts.s.proposeChange(loss.Kind(), loss, finish); err != nil {
 		finish(err)
 	}
+}
+
+// logFields names the transaction of a request. The producer group is unchecked input, so its length is bounded.
+func (req *End) logFields() []any {
+	group := fmt.Sprintf("%.255s", req.Group)
+	return []any{"producer-group", group, "queue-offset", req.QueueOffset, "phy-offset", req.PhyOffset}
 }
 
 // isBelowLog reports whether retention has removed a physical offset from the commit log.

@@ -2,8 +2,10 @@ package messaging_test
 
 import (
 	"testing"
+	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/scripts/testkit"
@@ -62,6 +64,9 @@ func TestACommitOfADeletedPresumedRollbackCountsAsLost(t *testing.T) {
 				t.Fatalf("%d messages count as lost, want %d", got, want)
 			}
 		}
+		byReader := messaging.End{PhyOffset: presumed.PhyOffset, QueueOffset: presumed.QueueOffset, Commit: true}
+		byReader.MayPublishAny = func() bool { return false }
+		is(t, await(func(done func(error)) { n.Transactions.End(byReader, done) }), messaging.ErrNoMessage)
 		refusedWithLosses(committed, true, 0)
 		refusedWithLosses(rolledBack, true, 0)
 		refusedWithLosses(presumed, false, 0)
@@ -69,5 +74,26 @@ func TestACommitOfADeletedPresumedRollbackCountsAsLost(t *testing.T) {
 		refusedWithLosses(&messaging.Send{PhyOffset: kept.PhyOffset + 1, QueueOffset: presumed.QueueOffset}, true, 0)
 		refusedWithLosses(presumed, true, 1)
 		refusedWithLosses(presumed, true, 1)
+	})
+}
+
+func TestACommitThatCannotFollowItsTransactionIsLogged(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		const warning = "refused the commit"
+		var log logLines
+		n := newNodeOn(t, store.Config{MessageIndexEnable: true, MaxHashSlotNum: 100, MaxIndexNum: 400}, log.use)
+		n.change(command.Raise{Level: command.LevelOutcomes})
+		withoutKey := n.put("T", "TRAN_MSG=true,PGROUP=p", "body")
+		n.reopen(withoutKey)
+		is(t, n.end(withoutKey, "p", false), messaging.ErrResumed)
+		log.want(t, warning, 0)
+		is(t, n.end(withoutKey, "p", true), messaging.ErrResumed)
+		log.want(t, warning, 1)
+
+		n.fillSegment("T")
+		n.change(command.LogTrim{MinOffset: n.raft.Store.SegmentSize()})
+		time.Sleep(time.Minute) // The warning is throttled.
+		is(t, n.end(withoutKey, "p", true), messaging.ErrNoMessage)
+		log.want(t, warning, 2)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/throttle"
 	"raftmq/fsm/command"
 	"raftmq/fsm/destination"
 	"raftmq/fsm/metadata"
@@ -16,8 +17,9 @@ import (
 
 // Transactions ends transactions for producers, and shows and decides the open transactions for operators.
 type Transactions struct {
-	s           *Service
-	lostCommits sync.Map // has the queue offsets of the half messages whose loss this node has counted
+	s                *Service
+	lostCommits      sync.Map // has the queue offsets of the half messages whose loss this node has counted
+	unmatchedCommits throttle.Throttle
 }
 
 // End names a half message and the outcome of its transaction.
@@ -27,6 +29,8 @@ type End struct {
 	Commit                 bool
 	// May, if not nil, checks the caller's right to the half message, which it gets with its real topic and queue.
 	May func(half *record.Message) error
+	// MayPublishAny, if not nil, replaces May when the half message is deleted, so that its topic is unknown.
+	MayPublishAny func() bool
 	// AnswersCheck is set for a rollback that may be the answer to a check, and reports whether there was one. Its
 	// error refuses the rollback.
 	AnswersCheck func(half *record.Message) (bool, error)
@@ -64,6 +68,9 @@ func (ts *Transactions) End(req End, done func(error)) {
 			return err
 		}
 		switch mayEnd, err := ts.mayEnd(half, outcome); {
+		case errors.Is(err, ErrResumed):
+			ts.warnOfUnmatchedCommit(&req)
+			return err
 		case err != nil:
 			return err
 		case !mayEnd:
@@ -80,7 +87,7 @@ func (ts *Transactions) End(req End, done func(error)) {
 		return ts.proposeEnd(&req, ts.endCommand(half, outcome), done)
 	})
 	if producerCommits && errors.Is(err, ErrNoMessage) {
-		ts.countLostCommit(&req, func(uncounted error) { done(cmp.Or(uncounted, err)) })
+		ts.reportDeletedHalf(&req, func(uncounted error) { done(cmp.Or(uncounted, err)) })
 	} else if err != nil {
 		done(err)
 	}
@@ -145,6 +152,7 @@ func (ts *Transactions) compareEnd(req *End) error {
 	case outcome == command.RolledBack && req.Commit:
 		return &Error{Reason: ErrRolledBack}
 	case outcome == command.GivenUp:
+		ts.warnOfUnmatchedCommit(req)
 		return &Error{Reason: ErrResumed}
 	case outcome == 0 && req.byOperator:
 		return errEnded

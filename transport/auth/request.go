@@ -89,6 +89,31 @@ func (a *Access) shows(cmd Request, ask func(q *Question)) bool {
 	return q.Refusal == ""
 }
 
+// PublishesAny reports whether a permission lets the user of a request send to some topic.
+func (a *Access) PublishesAny(cmd Request) bool {
+	q, ok := a.asker(cmd)
+	if !ok || !a.Enforces() {
+		return true
+	}
+	if q.Decided() {
+		return q.Refusal == ""
+	}
+	allows := func(name string) bool { return q.rule(topic, []byte(name), Pub).verdict == allowed }
+	for _, list := range []permissions{q.user.own[topic], q.user.fallback[topic]} {
+		for name := range list.exact {
+			if allows(name) {
+				return true
+			}
+		}
+		for _, p := range list.prefixes {
+			if allows(p.prefix) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Sees reports whether a list may show a topic to the user who asks for it.
 func (a *Access) Sees(cmd Request, topic string) bool {
 	return a.shows(cmd, func(q *Question) { q.Topic([]byte(topic), Describe|List) })

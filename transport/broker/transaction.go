@@ -67,11 +67,12 @@ func (b *Broker) endTransaction(r transport.Responder, cmd *remoting.Command) {
 	}
 	commit := h.CommitOrRollback == remoting.TransactionCommit
 	b.svc.Transactions.End(messaging.End{
-		PhyOffset:    h.CommitLogOffset,
-		QueueOffset:  h.TranStateTableOffset,
-		Group:        h.ProducerGroup,
-		Commit:       commit,
-		AnswersCheck: answersCheck,
+		PhyOffset:     h.CommitLogOffset,
+		QueueOffset:   h.TranStateTableOffset,
+		Group:         h.ProducerGroup,
+		Commit:        commit,
+		AnswersCheck:  answersCheck,
+		MayPublishAny: func() bool { return b.cfg.Access.PublishesAny(cmd) },
 		May: func(half *record.Message) error {
 			err := b.cfg.Access.May(cmd, auth.Pub, auth.Message{Topic: half.Topic})
 			if err != nil || h.FromTransactionCheck {

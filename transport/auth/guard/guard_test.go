@@ -252,6 +252,25 @@ func TestRequester(t *testing.T) {
 	}
 }
 
+func TestPublishesAny(t *testing.T) {
+	k := newKit(t, auth.Enforcing)
+	k.user("nobody", "")
+	k.user("reader", "", allow("Topic:mine", "Sub"), allow("Topic:our*", "Sub"))
+	k.user("exact", "", allow("Topic:mine", "Pub"))
+	k.user("prefix", "", allow("Topic:our*", "Pub"))
+	k.user("admin", "Super")
+	users := map[string]bool{"nobody": false, "reader": false, "exact": true, "prefix": true, "admin": true}
+	for name, want := range users {
+		cmd := k.as(name, request(remoting.RequestEndTransaction))
+		if code, remark := k.guard(home).Check(cmd); code != 0 {
+			t.Fatalf("%s: %s", name, remark)
+		}
+		if got := k.PublishesAny(cmd); got != want {
+			t.Errorf("%s may publish: %t", name, got)
+		}
+	}
+}
+
 // TestAudit: one line for each change that a user asks for, without secrets.
 func TestAudit(t *testing.T) {
 	k := newKit(t, auth.Enforcing)
