@@ -27,7 +27,7 @@ func (ts *Transactions) resumedAs(half *record.Message) (at command.Result, foun
 // had a final outcome. It calls done once, perhaps before it returns.
 func (ts *Transactions) reportDeletedHalf(req *End, done func(error)) {
 	switch outcome := ts.s.tables.HalfOutcome(req.QueueOffset); {
-	case !ts.isBelowLog(req.PhyOffset), req.MayPublishAny != nil && !req.MayPublishAny():
+	case !ts.isBelowLog(req.PhyOffset), !req.mayPublishAny():
 	case outcome == command.GivenUp:
 		ts.warnOfUnmatchedCommit(req)
 	case outcome == command.Presumed:
@@ -79,6 +79,8 @@ func (ts *Transactions) countLostCommit(req *End, done func(error)) {
 		finish(err)
 	}
 }
+
+func (req *End) mayPublishAny() bool { return req.MayPublishAny == nil || req.MayPublishAny() }
 
 // logFields names the transaction of a request. The producer group is unchecked input, so its length is bounded.
 func (req *End) logFields() []any {

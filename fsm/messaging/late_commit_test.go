@@ -1,6 +1,7 @@
 package messaging_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -95,5 +96,30 @@ func TestACommitThatCannotFollowItsTransactionIsLogged(t *testing.T) {
 		time.Sleep(time.Minute) // The warning is throttled.
 		is(t, n.end(withoutKey, "p", true), messaging.ErrNoMessage)
 		log.want(t, warning, 2)
+	})
+}
+
+func TestLateCommitsAreRepeatedUpToALimit(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var full atomic.Bool
+		var log logLines
+		n := newNode(t, log.use, func(c *messaging.Config) { c.PeersFull = full.Load })
+		n.change(command.Raise{Level: command.LevelOutcomes})
+		for round := range 2 { // The second round needs the room of the first round's commits.
+			half := n.put("T", "TRAN_MSG=true,PGROUP=p", "body")
+			is(t, n.rollBackForCheck(half), nil)
+			full.Store(true)
+			end := messaging.End{PhyOffset: half.PhyOffset, QueueOffset: half.QueueOffset, Group: "p", Commit: true}
+			for range 257 {
+				is(t, await(func(done func(error)) { n.Transactions.CommitLate(end, done) }), messaging.ErrPeersFull)
+			}
+			log.want(t, "retrying=false", round+1)
+			time.Sleep(time.Minute)
+			full.Store(false)
+			time.Sleep(time.Minute)
+			if got := n.Span("T", 0).End; got != int64(round+1) {
+				t.Fatalf("round %d ends with %d messages", round, got)
+			}
+		}
 	})
 }

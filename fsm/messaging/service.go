@@ -268,6 +268,7 @@ func (s *Service) housekeep() {
 		case <-tick.C:
 			s.createTraceTopic()
 			s.sweepResets()
+			s.Transactions.repeatCommits()
 			s.Retries.countRetries()
 		case <-s.ctx.Done():
 			return

@@ -20,6 +20,7 @@ type Transactions struct {
 	s                *Service
 	lostCommits      sync.Map // has the queue offsets of the half messages whose loss this node has counted
 	unmatchedCommits throttle.Throttle
+	waiting          waitingCommits
 }
 
 // End names a half message and the outcome of its transaction.

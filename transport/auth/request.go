@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/phrase"
 )
 
@@ -98,7 +99,9 @@ func (a *Access) PublishesAny(cmd Request) bool {
 	if q.Decided() {
 		return q.Refusal == ""
 	}
-	allows := func(name string) bool { return q.rule(topic, []byte(name), Pub).verdict == allowed }
+	allows := func(name string) bool {
+		return !record.OfGroup(name) && q.rule(topic, []byte(name), Pub).verdict == allowed
+	}
 	for _, list := range []permissions{q.user.own[topic], q.user.fallback[topic]} {
 		for name := range list.exact {
 			if allows(name) {

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 
 	"raftmq/commitlog/record"
@@ -280,5 +281,22 @@ func TestChecksReachAProxyOnTheConnectionOfItsHeartbeats(t *testing.T) {
 		if leader.tables.OpenHalves(2) != 0 || leader.store.MaxOffset("T", 0) != 1 {
 			t.Errorf("%d are open and %d delivered", leader.tables.OpenHalves(2), leader.store.MaxOffset("T", 0))
 		}
+	})
+}
+
+func TestALateCommitOutlastsAFullDisk(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var full atomic.Bool
+		n := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.PeersFull = full.Load } })
+		n.putTopic("T", 1)
+		must(n.svc.Commit(t.Context(), command.Raise{Level: command.LevelOutcomes}))
+		c := n.producer("sender")
+		h := c.half("T", 0, "", "slow")
+		n.checks(h, map[*conn]int{c: 1})
+		want(t, c.end(h, remoting.TransactionRollback, "fromTransactionCheck", "true"), 0)
+		full.Store(true)
+		want(t, c.end(h, remoting.TransactionCommit), remoting.ResponseServiceNotAvailable)
+		full.Store(false)
+		eventually(t, "the message is delivered", func() bool { return n.svc.Span("T", 0).End == 1 })
 	})
 }

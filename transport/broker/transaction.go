@@ -66,7 +66,12 @@ func (b *Broker) endTransaction(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	commit := h.CommitOrRollback == remoting.TransactionCommit
-	b.svc.Transactions.End(messaging.End{
+	end := b.svc.Transactions.End
+	if commit && b.svc.Transactions.ChecksHaveEnded(h.TranStateTableOffset) {
+		cmd.Body = nil // The request may be kept for long, and its body has no meaning.
+		cmd, end = cmd.Clone(), b.svc.Transactions.CommitLate
+	}
+	end(messaging.End{
 		PhyOffset:     h.CommitLogOffset,
 		QueueOffset:   h.TranStateTableOffset,
 		Group:         h.ProducerGroup,

@@ -255,7 +255,7 @@ func TestRequester(t *testing.T) {
 func TestPublishesAny(t *testing.T) {
 	k := newKit(t, auth.Enforcing)
 	k.user("nobody", "")
-	k.user("reader", "", allow("Topic:mine", "Sub"), allow("Topic:our*", "Sub"))
+	k.user("reader", "", allow("Topic:mine", "Sub"), allow("Topic:our*", "Sub"), allow("Topic:%RETRY%g", "Pub"))
 	k.user("exact", "", allow("Topic:mine", "Pub"))
 	k.user("prefix", "", allow("Topic:our*", "Pub"))
 	k.user("admin", "Super")
