@@ -105,21 +105,36 @@ func TestLateCommitsAreRepeatedUpToALimit(t *testing.T) {
 		var log logLines
 		n := newNode(t, log.use, func(c *messaging.Config) { c.PeersFull = full.Load })
 		n.change(command.Raise{Level: command.LevelOutcomes})
-		for round := range 2 { // The second round needs the room of the first round's commits.
+		commitLate := func(user string) {
+			full.Store(false)
 			half := n.put("T", "TRAN_MSG=true,PGROUP=p", "body")
 			is(t, n.rollBackForCheck(half), nil)
 			full.Store(true)
 			end := messaging.End{PhyOffset: half.PhyOffset, QueueOffset: half.QueueOffset, Group: "p", Commit: true}
-			for range 257 {
-				is(t, await(func(done func(error)) { n.Transactions.CommitLate(end, done) }), messaging.ErrPeersFull)
+			for range 2 { // A gateway repeats a refused commit.
+				err := await(func(done func(error)) { n.Transactions.CommitLate(user, end, done) })
+				is(t, err, messaging.ErrPeersFull)
 			}
-			log.want(t, "retrying=false", round+1)
+		}
+		deliversAfterTheOutage := func(want int) {
+			t.Helper()
 			time.Sleep(time.Minute)
 			full.Store(false)
 			time.Sleep(time.Minute)
-			if got := n.Span("T", 0).End; got != int64(round+1) {
-				t.Fatalf("round %d ends with %d messages", round, got)
+			log.want(t, "a late commit has succeeded", want)
+			if got := n.Span("T", 0).End; got != int64(want) {
+				t.Fatalf("%d messages are delivered, want %d", got, want)
 			}
 		}
+		const limit = 1024
+		for range limit + 1 {
+			commitLate("busy")
+		}
+		commitLate("other")
+		log.want(t, "retrying=true", limit+1)
+		log.want(t, "retrying=false", 2)
+		deliversAfterTheOutage(limit + 1)
+		commitLate("busy")
+		deliversAfterTheOutage(limit + 2)
 	})
 }

@@ -59,6 +59,12 @@ func (a *Access) Requester(cmd Request) (q Question, ok bool) {
 	return q, true
 }
 
+// RequesterName returns the user of a request, or "" without access control.
+func (a *Access) RequesterName(cmd Request) string {
+	q, _ := a.asker(cmd)
+	return q.User()
+}
+
 // May returns a Refusal unless the user of a request may do something with a stored message that the request names.
 func (a *Access) May(cmd Request, do Action, m Message) error {
 	q, ok := a.asker(cmd)

@@ -69,7 +69,9 @@ func (b *Broker) endTransaction(r transport.Responder, cmd *remoting.Command) {
 	end := b.svc.Transactions.End
 	if commit && b.svc.Transactions.ChecksHaveEnded(h.TranStateTableOffset) {
 		cmd.Body = nil // The request may be kept for long, and its body has no meaning.
-		cmd, end = cmd.Clone(), b.svc.Transactions.CommitLate
+		cmd = cmd.Clone()
+		user := b.cfg.Access.RequesterName(cmd)
+		end = func(req messaging.End, done func(error)) { b.svc.Transactions.CommitLate(user, req, done) }
 	}
 	end(messaging.End{
 		PhyOffset:     h.CommitLogOffset,
