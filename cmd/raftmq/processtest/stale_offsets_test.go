@@ -85,8 +85,18 @@ func (c wireClient) ask(code int32, body []byte, fields ...string) *remoting.Com
 	return resp
 }
 
+// awaitDispatch waits until an acknowledged message can be pulled. The rollback guard ignores the tools' pulls.
+func (c wireClient) awaitDispatch(offset int64) {
+	c.t.Helper()
+	fields := wire.PullFields("TOOLS_CONSUMER", "t", 0, offset, remoting.PullFlagSubscription, 0)
+	eventually(c.t, func() string { return fmt.Sprint(c.ask(remoting.RequestPullMessage, nil, fields...).Code) }, "^0$")
+}
+
 func (c wireClient) expectPull(group string, offset int64, flags, code int32, next int) {
 	c.t.Helper()
+	if code == remoting.ResponseSuccess {
+		c.awaitDispatch(int64(next - 1))
+	}
 	resp := c.ask(remoting.RequestPullMessage, nil, wire.PullFields(group, "t", 0, offset,
 		flags|remoting.PullFlagSubscription, 0, "commitOffset", fmt.Sprint(offset))...)
 	if got := resp.GetString("nextBeginOffset"); resp.Code != code || got != fmt.Sprint(next) {
