@@ -2,8 +2,10 @@ package broker
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
@@ -294,6 +296,16 @@ func TestALateCommitOutlastsAFullDisk(t *testing.T) {
 		h := c.half("T", 0, "", "slow")
 		n.checks(h, map[*conn]int{c: 1})
 		want(t, c.end(h, remoting.TransactionRollback, "fromTransactionCheck", "true"), 0)
+
+		full.Store(true)
+		oversized := c.end(h, remoting.TransactionCommit, "transactionId", strings.Repeat("x", 4<<10))
+		want(t, oversized, remoting.ResponseServiceNotAvailable)
+		full.Store(false)
+		time.Sleep(5 * time.Second)
+		if n.svc.Span("T", 0).End != 0 {
+			t.Fatal("an oversized request was kept")
+		}
+
 		full.Store(true)
 		want(t, c.end(h, remoting.TransactionCommit), remoting.ResponseServiceNotAvailable)
 		full.Store(false)

@@ -67,7 +67,7 @@ func (b *Broker) endTransaction(r transport.Responder, cmd *remoting.Command) {
 	}
 	commit := h.CommitOrRollback == remoting.TransactionCommit
 	end := b.svc.Transactions.End
-	if commit && b.svc.Transactions.ChecksHaveEnded(h.TranStateTableOffset) {
+	if commit && b.svc.Transactions.ChecksHaveEnded(h.TranStateTableOffset) && mayKeep(cmd) {
 		cmd.Body = nil // The request may be kept for long, and its body has no meaning.
 		cmd = cmd.Clone()
 		user := b.cfg.Access.RequesterName(cmd)
@@ -94,6 +94,17 @@ func (b *Broker) endTransaction(r transport.Responder, cmd *remoting.Command) {
 		}
 		answer.Result(r, err)
 	})
+}
+
+// mayKeep reports whether a request's header is small enough to wait in memory. The commits of stock clients have about
+// fifteen fields and less than 1 KiB.
+func mayKeep(cmd *remoting.Command) bool {
+	const mostFields, mostBytes = 64, 4 << 10
+	size := len(cmd.Remark)
+	for _, field := range cmd.Ext {
+		size += len(field.Key) + len(field.Value)
+	}
+	return len(cmd.Ext) <= mostFields && size <= mostBytes
 }
 
 // resumeHalf serves RESUME_CHECK_HALF_MESSAGE on the leader.
