@@ -25,9 +25,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/fsm/phrase"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"
@@ -208,17 +210,21 @@ type Service func(ctx context.Context) bool
 // again.
 func (l *Router) Do(
 	ctx context.Context, wait time.Duration, cmd *remoting.Command, serve Service,
-) (resp *remoting.Command, err error) {
+) (*remoting.Command, error) {
+	return l.do(ctx, wait, request{cmd: cmd, serve: serve})
+}
+
+func (l *Router) do(ctx context.Context, wait time.Duration, req request) (resp *remoting.Command, err error) {
 	late := time.NewTimer(wait)
 	defer late.Stop()
 	failed := ErrNoLeader
-	if !l.reach(ctx, late.C, retryPause, serve, func() bool {
-		if Forwarded(cmd) {
+	if !l.reach(ctx, late.C, retryPause, req.serve, func() bool {
+		if Forwarded(req.cmd) {
 			err = ErrNotLeader
 			return true
 		}
 		var lost error
-		if resp, lost = l.ask(ctx, cmd); lost != nil {
+		if resp, lost = l.ask(ctx, req); lost != nil {
 			failed = fmt.Errorf("%w: %w", ErrNoLeader, lost)
 		}
 		return lost == nil
@@ -260,12 +266,18 @@ func (l *Router) reach(
 }
 
 // ask sends a request to the leader, once. Answer 14 is an error, after which the request is repeated,
-// unless the leader refuses to store: the client gets that reason at once.
-func (l *Router) ask(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
+// unless the leader refuses to store: the client gets that reason at once. The client of a request that must not take
+// effect twice also gets an unknown outcome at once.
+func (l *Router) ask(ctx context.Context, req request) (*remoting.Command, error) {
+	cmd := req.cmd
 	if l.cfg.Invoke == nil {
 		return nil, ErrNoLeader
 	}
 	resp, err := l.cfg.Invoke(ctx, Forward(cmd))
+	if req.atMostOnce && isOutcomeUnknown(resp, err) {
+		remark := answer.RemarkUnavailable + "The leader has not confirmed the request; " + phrase.OutcomeUnknown
+		return cmp.Or(resp, &remoting.Command{Code: remoting.ResponseServiceNotAvailable, Remark: remark}), nil
+	}
 	if err == nil && resp.Code == remoting.ResponseServiceNotAvailable &&
 		remoting.UnavailableOf(resp.Remark) != remoting.StoreRefuses {
 		err = errors.New(resp.Remark)
@@ -275,6 +287,15 @@ func (l *Router) ask(ctx context.Context, cmd *remoting.Command) (*remoting.Comm
 		return nil, err
 	}
 	return resp, nil
+}
+
+// isOutcomeUnknown reports whether the leader may have carried out a request that it has not confirmed.
+func isOutcomeUnknown(resp *remoting.Command, err error) bool {
+	if err != nil {
+		return errors.Is(err, client.ErrConnClosed) || errors.Is(err, client.ErrNoAnswer)
+	}
+	return resp.Code == remoting.ResponseServiceNotAvailable &&
+		remoting.UnavailableOf(resp.Remark) == remoting.OutcomeUnknown
 }
 
 // Once sends a request to the leader as it is, without a second attempt. It gives up when leadership changes.
@@ -379,6 +400,8 @@ type request struct {
 	serve    Service
 	observe  Observer // may be nil
 	deadline time.Time
+	// atMostOnce allows another try only if the earlier tries have certainly had no effect.
+	atMostOnce bool
 }
 
 func (l *Router) newRequest(r transport.Responder, owned *remoting.Command, fail GiveUp, serve Service) request {
@@ -408,7 +431,7 @@ func (l *Router) await(req request) {
 func (l *Router) finish(req request) {
 	ctx, cancel := context.WithDeadline(l.ctx, req.deadline)
 	defer cancel()
-	resp, err := l.Do(ctx, Patience, req.cmd, req.serve)
+	resp, err := l.do(ctx, Patience, req)
 	switch {
 	case err != nil:
 		req.fail(req.r)

@@ -35,18 +35,21 @@ func (l *Router) Values(name func(cmd *remoting.Command) string) *Values {
 	return &Values{router: l, name: name, newest: map[string]*update{}}
 }
 
-// Set wraps a handler that replaces the value.
+// Set wraps a handler that replaces the value. A request with a response takes effect at most once, because another
+// client may set the value between two tries.
 func (v *Values) Set(fail GiveUp, h transport.Handler) transport.Handler {
-	twoWay := v.Get(fail, h) // its client waits for the answer if the order matters
 	return func(r transport.Responder, cmd *remoting.Command) {
-		switch {
-		case !r.OneWay:
-			twoWay(r, cmd)
-		case v.direct(cmd):
+		if v.direct(cmd) {
 			h(r, cmd)
-		default:
-			v.enqueue(v.name(cmd), v.router.handledBy(h, r, cmd, fail))
+			return
 		}
+		req := v.router.handledBy(h, r, cmd, fail)
+		if r.OneWay {
+			v.enqueue(v.name(cmd), req)
+			return
+		}
+		req.atMostOnce = true
+		v.finishAfterUpdates(req) // Its client waits for the response if the order matters.
 	}
 }
 
@@ -57,16 +60,21 @@ func (v *Values) Get(fail GiveUp, h transport.Handler) transport.Handler {
 			h(r, cmd)
 			return
 		}
-		before, req := v.pending(cmd), v.router.handledBy(h, r, cmd, fail)
-		if !v.router.Go(func() {
-			if before != nil && !before.endsBy(req.deadline) {
-				req.fail(r)
-				return
-			}
-			v.router.finish(req)
-		}) {
-			req.fail(r)
+		v.finishAfterUpdates(v.router.handledBy(h, r, cmd, fail))
+	}
+}
+
+// finishAfterUpdates finishes a request on a goroutine of its own, behind the present updates of its value.
+func (v *Values) finishAfterUpdates(req request) {
+	before := v.pending(req.cmd)
+	if !v.router.Go(func() {
+		if before != nil && !before.endsBy(req.deadline) {
+			req.fail(req.r)
+			return
 		}
+		v.router.finish(req)
+	}) {
+		req.fail(req.r)
 	}
 }
 
