@@ -105,3 +105,21 @@ func TestCallLimits(t *testing.T) {
 		t.Error("a closed connection may read")
 	}
 }
+
+func TestAConnectionGivesBackOnlyTheBytesThatItHolds(t *testing.T) {
+	k := newKit(t, auth.Enforcing)
+	k.user("app", "")
+	for _, bytes := range []int{1 << 20, -100} {
+		session := k.Open(connection{}, home)
+		calls := session.Calls()
+		call, err := calls.Begin("SendMessage", k.credential("app"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		call.End()
+		if !calls.Reading(bytes) {
+			t.Errorf("a connection with %d incomplete bytes may not read", bytes)
+		}
+		defer session.Close() // It panics if the user's connections give back more than they have taken.
+	}
+}

@@ -176,7 +176,7 @@ func (s *Session) Reading(buffer, frame int) (allowed int) {
 		return buffer
 	}
 	b := &s.usage.reading
-	needed, wanted := max(frame, small), max(buffer, frame)
+	needed, wanted := max(frame, small), max(buffer, frame, small)
 	if wanted > needed && b.used.Load() > maxReading/2 {
 		wanted = needed
 	}

@@ -60,10 +60,13 @@ func (c *connection) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// completed notes that the bytes of a request are no longer being read.
+// completed notes that the bytes of a request are no longer being read. Read must never see a negative count.
 func (c *connection) completed(bytes int) {
-	if left := c.incomplete.Add(-int64(bytes + callOverhead)); left < 0 {
-		c.incomplete.CompareAndSwap(left, 0)
+	for {
+		before := c.incomplete.Load()
+		if c.incomplete.CompareAndSwap(before, max(0, before-int64(bytes+callOverhead))) {
+			return
+		}
 	}
 }
 
