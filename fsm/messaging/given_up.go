@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 )
@@ -89,7 +90,7 @@ func (ts *Transactions) laterCopy(
 	}
 	realTopic, _, _ := record.RealQueue(half.Properties)
 	var unread error
-	_ = ts.s.store.Candidates(topic, string(key), 0, func(phyOffset int64) bool { // without an index nothing is known
+	err := ts.s.store.Candidates(topic, string(key), 0, func(phyOffset int64) bool {
 		if phyOffset <= after {
 			return false
 		}
@@ -106,6 +107,9 @@ func (ts *Transactions) laterCopy(
 		}
 		return !found && unread == nil
 	})
+	if err != nil && !errors.Is(err, store.ErrIndexOff) { // Without an index, nothing is known.
+		return at, false, &Error{Reason: ErrBusy, Cause: err}
+	}
 	return at, found, unread
 }
 
@@ -143,12 +147,14 @@ func (ts *Transactions) resumeHalf(phyOffset int64, may Permission, done func(co
 }
 
 func (ts *Transactions) resume(r *command.TransactionResume, done func(command.Result, error)) error {
-	return ts.s.ProposeRecords(&command.Proposal{
+	ts.resuming.Add(1)
+	err := ts.s.ProposeRecords(&command.Proposal{
 		Encode: func(dst []byte, storeMillis int64) []byte {
 			record.PatchStoreTimestamps(r.Record, storeMillis)
 			return command.AppendTransactionResume(dst, r)
 		},
 		Applied: func(at command.Result, err error) {
+			ts.resuming.Add(-1)
 			if errors.Is(err, metadata.ErrSettled) {
 				done(at, &Error{Reason: ErrNotResumable})
 			} else {
@@ -156,4 +162,8 @@ func (ts *Transactions) resume(r *command.TransactionResume, done func(command.R
 			}
 		},
 	})
+	if err != nil {
+		ts.resuming.Add(-1)
+	}
+	return err
 }

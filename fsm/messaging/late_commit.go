@@ -1,24 +1,42 @@
 package messaging
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 )
 
 // A producer commits by the id that its send has returned, however long its local transaction takes. A remoting
 // producer never sees the response. So a commit that its half message can no longer serve must not just be refused.
 
-// resumedAs returns the newest half message that continues a transaction which was given up and then resumed.
-func (ts *Transactions) resumedAs(half *record.Message) (at command.Result, found bool, _ error) {
+// resumedIndexWait bounds how long a commit waits for the key index. Later requests of its connection wait too.
+const resumedIndexWait = 100 * time.Millisecond
+
+// wasResumed reports whether a transaction was given up and then resumed.
+func (ts *Transactions) wasResumed(half int64) bool {
 	tables := ts.s.tables
-	copied, givenUp := tables.CopyOfHalf(half.QueueOffset)
+	copied, givenUp := tables.CopyOfHalf(half)
 	if !givenUp || tables.NextGivenUp(copied) == copied {
-		return at, false, nil
+		return false
 	}
-	if tables.HalfOutcome(half.QueueOffset) != command.GivenUp { // A concurrent decision has settled the copy.
-		return at, false, nil
+	return tables.HalfOutcome(half) == command.GivenUp // Otherwise a concurrent decision has settled the copy.
+}
+
+// resumedAs returns the newest half message that continues a resumed transaction. It fails with a temporary error if
+// the key index may still lack that half message.
+func (ts *Transactions) resumedAs(half *record.Message) (at command.Result, found bool, err error) {
+	if at, found, err = ts.laterCopy(half, record.HalfTopic, half.PhyOffset); found || err != nil {
+		return at, found, err
+	}
+	ctx, cancel := context.WithTimeout(ts.s.ctx, resumedIndexWait)
+	defer cancel()
+	if _, err := ts.s.store.AwaitIndex(ctx); err != nil && !errors.Is(err, store.ErrIndexOff) {
+		return at, false, &Error{Reason: ErrBusy, Cause: err}
 	}
 	return ts.laterCopy(half, record.HalfTopic, half.PhyOffset)
 }

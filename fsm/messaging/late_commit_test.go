@@ -1,8 +1,10 @@
 package messaging_test
 
 import (
+	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -136,5 +138,50 @@ func TestLateCommitsAreRepeatedUpToALimit(t *testing.T) {
 		deliversAfterTheOutage(limit + 1)
 		commitLate("busy")
 		deliversAfterTheOutage(limit + 2)
+	})
+}
+
+func TestACommitRightAfterTheReopeningWaitsForTheKeyIndex(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newOutcomeNode(t)
+		var bodies []string
+		for i := range 500 {
+			bodies = append(bodies, strconv.Itoa(i))
+			half := n.open(bodies[i])
+			is(t, n.resume(n.giveUp(half)), nil)
+			is(t, n.end(half, "p", true), nil)
+		}
+		n.delivers(0, bodies...)
+	})
+}
+
+func TestACommitThatAReopeningOvertakesIsRepeated(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newOutcomeNode(t)
+		half := n.open("body")
+		copied := n.giveUp(half)
+		n.raft.Paused.Store(true)
+		n.Transactions.ResumeHalf(copied, nil, func(error) {})
+		end := messaging.End{PhyOffset: half.PhyOffset, QueueOffset: half.QueueOffset, Group: "p", Commit: true}
+		n.Transactions.CommitLate("user", end, func(error) {})
+		n.raft.Paused.Store(false)
+		time.Sleep(time.Minute)
+		n.delivers(0, "body")
+	})
+}
+
+func TestChecksEndWhileARollbackIsReplicated(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newOutcomeNode(t)
+		half, other := n.open("half"), n.open("other")
+		n.raft.Paused.Store(true)
+		rolledBack := make(chan error, 1)
+		go func() { rolledBack <- n.rollBackForCheck(half) }()
+		synctest.Wait()
+		if !n.Transactions.ChecksHaveEnded(half.QueueOffset) || n.Transactions.ChecksHaveEnded(other.QueueOffset) {
+			t.Error("the checks must count as ended for exactly the transaction that is being rolled back")
+		}
+		n.raft.Paused.Store(false)
+		is(t, <-rolledBack, nil)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/throttle"
@@ -21,6 +22,8 @@ type Transactions struct {
 	lostCommits      sync.Map // has the queue offsets of the half messages whose loss this node has counted
 	unmatchedCommits throttle.Throttle
 	waiting          waitingCommits
+	// resuming counts the proposed resumes. The tables show a resume before its half message is readable.
+	resuming atomic.Int64
 }
 
 // End names a half message and the outcome of its transaction.
@@ -38,6 +41,8 @@ type End struct {
 
 	// byOperator: the request has only PhyOffset and Commit. A rollback counts for all who share the half message.
 	byOperator bool
+	// followsResume is set for a commit whose repeat would follow a resume that has overtaken the commit.
+	followsResume bool
 }
 
 // End stores the real message of a commit, the op record and the mark that the half message has ended, in
@@ -55,11 +60,13 @@ func (ts *Transactions) End(req End, done func(error)) {
 		if err := destinations.Check(ts.s.store, ts.s.tables, v); err != nil {
 			return ts.s.typed(err)
 		}
-		if producerCommits {
-			switch at, resumed, err := ts.resumedAs(half); {
+		resumed := producerCommits && ts.wasResumed(half.QueueOffset)
+		req.followsResume = producerCommits && (!resumed || ts.resuming.Load() > 0)
+		if resumed {
+			switch at, found, err := ts.resumedAs(half); {
 			case err != nil:
 				return err
-			case resumed:
+			case found:
 				ts.End(End{PhyOffset: at.PhyOffset, QueueOffset: at.QueueOffset, Group: req.Group, Commit: true}, done)
 				return nil
 			}
@@ -152,6 +159,8 @@ func (ts *Transactions) compareEnd(req *End) error {
 		return &Error{Reason: ErrCommitted}
 	case outcome == command.RolledBack && req.Commit:
 		return &Error{Reason: ErrRolledBack}
+	case outcome == command.GivenUp && req.followsResume:
+		return &Error{Reason: ErrBusy}
 	case outcome == command.GivenUp:
 		ts.warnOfUnmatchedCommit(req)
 		return &Error{Reason: ErrResumed}

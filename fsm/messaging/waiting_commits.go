@@ -34,8 +34,12 @@ type waitingCommit struct {
 
 func (c *waitingCommit) key() commitKey { return commitKey{c.QueueOffset, c.PhyOffset, c.Group} }
 
-// ChecksHaveEnded reports whether a transaction can still be committed, although no check will ask for it.
+// ChecksHaveEnded reports whether a transaction can still be committed, although no check will ask for it. An end that
+// is being replicated counts, because it may be a presumed rollback.
 func (ts *Transactions) ChecksHaveEnded(half int64) bool {
+	if ts.s.duplicates.isEnding(half) { // This comes first, because an end leaves that state after it has its outcome.
+		return true
+	}
 	outcome := ts.s.tables.HalfOutcome(half)
 	return outcome == command.Presumed || outcome == command.GivenUp
 }
