@@ -128,10 +128,22 @@ write_results() {
   } >"$scratch/page" && cp "$scratch/page" "$results_page"
 }
 
+# warn_of_little_space warns if the data of a whole run would fill the disk so far that nodes delete segments early. It
+# does not refuse the run, because a repeated command may need much less space.
+warn_of_little_space() {
+  local needed_gib=25 limit_percent=75 folder=${TMPDIR:-/tmp} used free missing
+  read -r _ _ used free _ < <(df -Pk "$folder" | tail -n 1) || return
+  missing=$((used + (needed_gib << 20) - (used + free) * limit_percent / 100))
+  [ "$missing" -gt 0 ] || return 0
+  echo "scripts/test: warning: a whole run stores about $needed_gib GiB in $folder, and steps can fail if that disk" \
+    "is more than $limit_percent % full. Free $((((missing - 1) >> 20) + 1)) GiB." >&2
+}
+
 run_long() {
   local name status=0 idle_lanes=()
   for name in "${only[@]}"; do rm -f "$scratch/$name.line"; done
   if [ ${#only[@]} = 0 ]; then
+    warn_of_little_space
     ci
     sort "$scratch/begun" >"$scratch/ci-steps"
   fi

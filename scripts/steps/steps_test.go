@@ -52,7 +52,10 @@ printf '%s\n' before '<!-- scripts/test writes from here -->' outdated '<!-- scr
 git add . && git -c user.name=test -c user.email=test@example.invalid commit -qm first
 `
 
-func TestLongRunContinuesAndWritesItsTable(t *testing.T) {
+// shellInRepository returns a function that runs a script in a new repository, checks its status, and returns its
+// output.
+func shellInRepository(t *testing.T) func(script string, status int) string {
+	t.Helper()
 	testkit.Slow(t, "it needs git and flock")
 	steps, err := filepath.Abs(".")
 	if err != nil {
@@ -70,6 +73,24 @@ func TestLongRunContinuesAndWritesItsTable(t *testing.T) {
 		}
 		return string(out)
 	}
+	shell(newRepository, 0)
+	return shell
+}
+
+func TestLongRunWarnsOfLittleSpace(t *testing.T) {
+	shell := shellInRepository(t)
+	// The disk has 100 GiB, apart from its reserved blocks.
+	const disk = `; df() { echo heading; echo disk $((110 << 20)) $((gib << 20)) $(((100 - gib) << 20)) $gib% /; }`
+	if out := shell("gib=57"+disk+cheapSuites, 0); !strings.Contains(out, "Free 7 GiB.") {
+		t.Errorf("want a warning about 7 GiB, got:\n%s", out)
+	}
+	if out := shell("gib=50"+disk+cheapSuites, 0); strings.Contains(out, "warning") {
+		t.Errorf("want no warning, got:\n%s", out)
+	}
+}
+
+func TestLongRunContinuesAndWritesItsTable(t *testing.T) {
+	shell := shellInRepository(t)
 	runs := func(setup string, status int, want ...string) {
 		t.Helper()
 		shell(setup+cheapSuites, status)
@@ -86,7 +107,6 @@ func TestLongRunContinuesAndWritesItsTable(t *testing.T) {
 			}
 		}
 	}
-	shell(newRepository, 0)
 	runs("FAIL=lint INTERRUPT=1", 143, "last", "left", "lint", "right")
 	runs("FAIL=lint", 1, "last", "lint")
 	pageHas("`lint` | **failed** | 2 |", "`left` | passed | 0 |", "`last` | passed | 0 |")
