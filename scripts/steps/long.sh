@@ -132,11 +132,12 @@ write_results() {
 # does not refuse the run, because a repeated command may need much less space.
 warn_of_little_space() {
   local needed_gib=25 limit_percent=75 folder=${TMPDIR:-/tmp} used free missing
-  read -r _ _ used free _ < <(df -Pk "$folder" | tail -n 1) || return
+  read -r used free < <(df -k --output=used,avail "$folder" | tail -n 1)
+  [[ $used$free =~ ^[0-9]+$ ]] || return 0
   missing=$((used + (needed_gib << 20) - (used + free) * limit_percent / 100))
   [ "$missing" -gt 0 ] || return 0
   echo "scripts/test: warning: a whole run stores about $needed_gib GiB in $folder, and steps can fail if that disk" \
-    "is more than $limit_percent % full. Free $((((missing - 1) >> 20) + 1)) GiB." >&2
+    "is more than $limit_percent % full. Free $((((missing - 1) >> 20) + 1)) GiB, or set TMPDIR to a larger disk." >&2
 }
 
 run_long() {

@@ -80,8 +80,8 @@ func shellInRepository(t *testing.T) func(script string, status int) string {
 func TestLongRunWarnsOfLittleSpace(t *testing.T) {
 	shell := shellInRepository(t)
 	// The disk has 100 GiB, apart from its reserved blocks.
-	const disk = `; df() { echo heading; echo disk $((110 << 20)) $((gib << 20)) $(((100 - gib) << 20)) $gib% /; }`
-	if out := shell("gib=57"+disk+cheapSuites, 0); !strings.Contains(out, "Free 7 GiB.") {
+	const disk = `; df() { echo heading; echo $((gib << 20)) $(((100 - gib) << 20)); }`
+	if out := shell("gib=57"+disk+cheapSuites, 0); !strings.Contains(out, "Free 7 GiB,") {
 		t.Errorf("want a warning about 7 GiB, got:\n%s", out)
 	}
 	if out := shell("gib=50"+disk+cheapSuites, 0); strings.Contains(out, "warning") {
