@@ -7,15 +7,20 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// endLogsAtFailure makes the error of a service the last thing that the service prints, which is where operators look
-// for it. Goroutines can outlive the service and still log: memberlist, for example, does not wait for its handlers.
-func endLogsAtFailure(root *cobra.Command) {
+// prepareServiceLogs lets a service outlive the reader of its log, and ends the log when the service fails. Operators
+// look for the error at the end of the output, but goroutines can still log after a failure: memberlist, for example,
+// does not wait for its handlers.
+func prepareServiceLogs(root *cobra.Command) {
 	for _, cmd := range root.Commands() {
 		if !isService(cmd) {
 			continue
 		}
 		run := cmd.RunE
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			if !isService(cmd) { // The flag --check is known only now.
+				return run(cmd, args)
+			}
+			surviveBrokenPipes()
 			log := &logOutput{out: cmd.ErrOrStderr()}
 			cmd.SetErr(log)
 			err := run(cmd, args)

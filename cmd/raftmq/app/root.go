@@ -86,7 +86,7 @@ Messages name pages of the manual, such as docs/operations/security.md. The fold
 		cli.NewContextCommand(), newBucketCommand())...)
 	groupByPurpose(root)
 	markUsageMistakes(root)
-	endLogsAtFailure(root)
+	prepareServiceLogs(root)
 	// Cobra would print this flag's text with a template. A binary that can run templates keeps every exported method
 	// of every type, which costs each node about 4 MB of memory.
 	version := root.Flags().Bool("version", false, "print the version")

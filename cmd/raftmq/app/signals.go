@@ -12,20 +12,16 @@ import (
 
 // ignoreSignals ignores signals that do not ask for a shutdown: SIGHUP of a
 // closed terminal, or of a tool that wants a configuration read again; SIGUSR1 and SIGUSR2 of tools
-// that rotate logs; SIGPIPE when what reads the log has gone. The node would be gone without
-// handing leadership over.
+// that rotate logs. The node would be gone without handing leadership over.
 func ignoreSignals(logger hclog.Logger) (stop func()) {
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, append([]os.Signal{syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGALRM},
-		platform.UserSignals...)...)
+	signal.Notify(signals, append([]os.Signal{syscall.SIGHUP, syscall.SIGALRM}, platform.UserSignals...)...)
 	done := make(chan struct{})
 	go func() {
 		for {
 			select {
 			case s := <-signals:
-				if s != syscall.SIGPIPE { // there may be no reader, and each line would be one more
-					logger.Warn("signal ignored: restart the node to change its settings", "signal", s.String())
-				}
+				logger.Warn("signal ignored: restart the node to change its settings", "signal", s.String())
 			case <-done:
 				return
 			}
@@ -36,3 +32,7 @@ func ignoreSignals(logger hclog.Logger) (stop func()) {
 		close(done)
 	}
 }
+
+// surviveBrokenPipes keeps a service running after the reader of its log has ended. It lasts until the process exits,
+// so that a service that fails still has its own exit status.
+func surviveBrokenPipes() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }

@@ -1,12 +1,16 @@
 package processtest
 
 import (
+	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"raftmq/scripts/testkit"
 )
 
 // logged waits until the server has logged text.
@@ -46,6 +50,50 @@ func TestIgnoredSignals(t *testing.T) {
 	s.signal(syscall.SIGTERM)
 	if status := s.exit(); status != 0 {
 		t.Errorf("SIGTERM: status %d\n%s", status, s.stderr.String())
+	}
+}
+
+// startWithoutLogReader starts a service whose standard error is a pipe that has lost its reader.
+func startWithoutLogReader(t *testing.T, args ...string) *server {
+	t.Helper()
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	if err := reader.Close(); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("sh", append([]string{"-c", `exec "$0" "$@" 2>&3`, os.Args[0]}, args...)...)
+	cmd.ExtraFiles = []*os.File{writer}
+	return startProcess(t, cmd)
+}
+
+func TestServicesOutliveTheReaderOfTheirLog(t *testing.T) {
+	t.Parallel()
+	port, gatewayPort := freePorts(t, 3), freePorts(t, 8)
+	nodeArgs := serverArgs(t.TempDir(), port, "--bootstrap-expect=1")
+	node := startWithoutLogReader(t, nodeArgs...)
+	node.ready(port)
+	if status := startWithoutLogReader(t, nodeArgs...).exit(); status != 1 {
+		t.Errorf("a second node in the same folder ends with status %d, want 1", status)
+	}
+
+	gateway := startWithoutLogReader(t, "gateway", "--name-servers", loopback(port), "--listen", loopback(gatewayPort))
+	testkit.Eventually(t, "the gateway listens", func() bool {
+		select {
+		case <-gateway.done:
+			t.Fatalf("the gateway has ended: %v", gateway.err)
+		default:
+		}
+		conn, err := net.Dial("tcp", loopback(gatewayPort))
+		return err == nil && conn.Close() == nil
+	})
+	for _, s := range []*server{gateway, node} {
+		s.signal(syscall.SIGTERM)
+		if status := s.exit(); status != 0 {
+			t.Errorf("%s ends with status %d, want 0", s.cmd, status)
+		}
 	}
 }
 
