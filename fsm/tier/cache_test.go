@@ -1,7 +1,9 @@
 package tier
 
 import (
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -25,6 +27,21 @@ func TestTheCacheDoesNotFillWithExpiredSegments(t *testing.T) {
 		}
 		if sizes[0] == 0 || sizes[3] > sizes[0]*3/2 {
 			t.Errorf("with equally many tiered messages, the cache had %v bytes", sizes)
+		}
+	})
+}
+
+func TestAReplacedValueGivesUpItsPinAndItsMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCache(1 << 20)
+		var unpinned atomic.Int64
+		c.put("key", "old", 100, func() { unpinned.Add(1) })
+		c.put("key", "new", 30, nil)
+		for range 2 {
+			if c.get("key") != "new" || c.size() != 30+entryOverhead || unpinned.Load() != 1 {
+				t.Errorf("the cache has %v in %d bytes; %d pins have ended", c.get("key"), c.size(), unpinned.Load())
+			}
+			time.Sleep(2 * pinTime)
 		}
 	})
 }

@@ -1,8 +1,10 @@
 package tier
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 
 	"raftmq/fsm/command"
@@ -75,4 +77,48 @@ func FuzzBlock(f *testing.F) {
 			t.Errorf("the block has %q", b.records)
 		}
 	})
+}
+
+func TestAMalformedIndexIsDamaged(t *testing.T) {
+	malformed := []string{
+		goldenIndex + "\x00",
+		strings.TrimPrefix(goldenIndex, indexFormat),
+		strings.Replace(goldenIndex, "\x05\x00", "\x05\x01", 1), // The block is in a second data object.
+	}
+	for length := range len(goldenIndex) {
+		malformed = append(malformed, goldenIndex[:length])
+	}
+	for _, plain := range malformed {
+		if _, err := decodeIndex(command.TieredSegment{}, []byte(plain)); !errors.Is(err, ErrDamaged) {
+			t.Errorf("%q has the result %v", plain, err)
+		}
+	}
+	if _, found, err := (page{}).blockID([]byte(goldenPage[:4]), 200); found || !errors.Is(err, ErrDamaged) {
+		t.Errorf("a cut page has the result %t, %v", found, err)
+	}
+}
+
+func TestABlockMustHaveExactlyTheRecordsOfItsIndex(t *testing.T) {
+	for _, c := range []struct {
+		queue   queueName
+		offsets []int64
+		want    error
+	}{
+		{queueT, []int64{4, 5}, nil},
+		{queueT, []int64{4}, ErrDamaged},
+		{queueT, []int64{4, 5, 6}, ErrDamaged},
+		{queueT, []int64{4, 6}, ErrDamaged},
+		{queueT, []int64{3, 4}, ErrDamaged},
+		{queueName{"T", 1}, []int64{4, 5}, ErrDamaged},
+		{queueName{"U", 0}, []int64{4, 5}, ErrDamaged},
+	} {
+		var plain []byte
+		for _, offset := range c.offsets {
+			plain = append(plain, soleRecord(offset)...)
+		}
+		_, err := decodeBlock(place{queue: c.queue, blockRef: blockRef{first: 4, count: 2}}, plain)
+		if !errors.Is(err, c.want) {
+			t.Errorf("the offsets %v in a block of %v have the result %v, want %v", c.offsets, c.queue, err, c.want)
+		}
+	}
 }

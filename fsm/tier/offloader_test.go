@@ -1,8 +1,12 @@
 package tier
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -154,4 +158,49 @@ func TestForcedDeletionLeavesAHoleThatIsCountedOnce(t *testing.T) {
 		n.wantFrom("T", 400)
 		n.wantLost(int64(len(got)), int64(400-len(got)))
 	})
+}
+
+func TestAnOffloadNeedsTheSameBackupFromBeginningToEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHistory(t, segmentSize)
+		h.store("T", 2, segmentSize/2)
+		h.agree()
+		for after, want := range map[string]string{"c": "<nil>", "c-2-x": "a new generation", "": errAway.Error()} {
+			o, generation := Offloader{Store: h.Store, Tables: h.Tables, Bucket: h.bucket}, "c"
+			o.Generation = func(_ context.Context, logEnd int64) (string, error) {
+				if generation == "" || logEnd != segmentSize {
+					return "", errAway
+				}
+				return generation, nil
+			}
+			o.Confirm = func(context.Context, command.TieredSegment) error {
+				generation = after
+				return nil
+			}
+			if _, err := o.Offload(t.Context(), 0, command.Terms{}); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("with the generation %q after the upload, the result is %v, want %s", after, err, want)
+			}
+		}
+	})
+}
+
+func TestANodeWithoutABucketSaysSo(t *testing.T) {
+	h, ctx := sparseHistory(t, 1), t.Context()
+	h.store("U", 2, segmentSize/2)
+	h.agree()
+	v, o := &Verifier{Inspector: NewInspector(nil, h.Tables)}, Offloader{Store: h.Store, Tables: h.Tables}
+	errs := map[string]error{"a check": CheckNewest(ctx, nil, h.Tables.Tier()), "a sweep": (*Sweeper)(nil).Resume(ctx)}
+	_, errs["an offload"] = o.Offload(ctx, 0, command.Terms{})
+	_, errs["a step"] = v.Step(ctx, Cursor{})
+	_, errs["a list"] = v.Missing(ctx)
+	_, errs["a loss"] = v.AcceptLoss(ctx, nil, true)
+	_, errs["a read"] = newLoader(h.Tables, nil, 0, func() int64 { return 0 }).index(ctx, h.Tables.Tier().Segments[0])
+	for call, err := range errs {
+		if !errors.Is(err, ErrNoBucket) {
+			t.Errorf("%s has the result %v", call, err)
+		}
+	}
+	if got, err := o.Offload(ctx, 0, command.Terms{Expired: true}); err != nil || got.Segment != nil {
+		t.Errorf("a segment without kept messages has the result %+v, %v", got, err)
+	}
 }

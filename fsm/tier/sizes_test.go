@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/retention"
 )
 
@@ -68,4 +70,13 @@ func TestTheOutlookAndThePreviewExpectNoDeletion(t *testing.T) {
 			t.Errorf("without the bucket: %+v", o)
 		}
 	})
+}
+
+func TestMessagesInHolesAreNotCounted(t *testing.T) {
+	q := metadata.TieredQueue{First: 2, End: 11, Holes: command.Stretches{{From: 4, To: 6}, {From: 9, To: 11}}}
+	for offset, want := range []int64{5, 5, 5, 4, 3, 3, 3, 2, 1, 0, 0, 0, 0} {
+		if got := MessagesFrom(q, int64(offset)); got != want {
+			t.Errorf("there are %d messages from offset %d on, want %d", got, offset, want)
+		}
+	}
 }

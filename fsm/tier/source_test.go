@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
 	"raftmq/fsm/queues"
 )
 
@@ -162,4 +163,39 @@ func TestManyReadersProgressWithASmallCache(t *testing.T) {
 		}
 		wg.Wait()
 	})
+}
+
+func TestLookupsInATopicThatIsNotTiered(t *testing.T) {
+	withNode(t, 1<<20, func(t *testing.T, n *node) {
+		q := queueName{"plain", 0}
+		n.topic(q.topic, 1, "")
+		for range 3 {
+			n.send(q.topic, 0, 1)
+			time.Sleep(time.Millisecond)
+		}
+		for _, v := range n.sent[q] {
+			n.checkLookups(q, v)
+		}
+		n.tierSegment("T")
+		err := n.await(func() error { return n.svc.Queues.FetchRecord(n.sent[q][0].PhyOffset()) })
+		if !errors.Is(err, queues.ErrGone) {
+			t.Errorf("an expired message before the first tiered record has the result %v", err)
+		}
+	})
+}
+
+func TestAReadOfABlockKeepsItsLimits(t *testing.T) {
+	b, size := &block{}, len(soleRecord(0))
+	for offset := range int64(40) {
+		b.records = append(b.records, soleRecord(offset))
+	}
+	for _, c := range []struct{ messages, bytes, want int }{
+		{0, 0, 1}, {5, 0, 5}, {99, 0, 32}, {99, 99 * size, 38}, {99, 3 * size, 3}, {99, 3*size - 1, 2}, {99, 1, 1},
+	} {
+		var got store.GetResult
+		b.scan(&store.GetRequest{Offset: 2, MaxMsgs: c.messages, MaxBytes: c.bytes}, &got)
+		if got.Count != c.want || got.Bytes != c.want*size || got.NextBeginOffset != int64(2+c.want) {
+			t.Errorf("%+v gives %d messages of %d bytes up to offset %d", c, got.Count, got.Bytes, got.NextBeginOffset)
+		}
+	}
 }

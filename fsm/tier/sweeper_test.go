@@ -5,8 +5,10 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
+	"raftmq/fsm/backup"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/objects"
@@ -194,4 +196,34 @@ func FuzzLedger(f *testing.F) {
 			t.Errorf("%v has become %v: %v", l, again, err)
 		}
 	})
+}
+
+// fixedAuthority is a backup whose authority never changes.
+type fixedAuthority struct {
+	Backup
+	authority backup.Authority
+}
+
+func (b fixedAuthority) Authority(context.Context) (backup.Authority, error) { return b.authority, nil }
+
+func TestASweepDeletesNothingAfterItsAuthorityHasChanged(t *testing.T) {
+	began, name := backup.Authority{Generation: "c", Keep: day}, IndexName(command.TieredSegment{Generation: "c"})
+	for _, now := range []backup.Authority{began, {Generation: "c-2-x", Keep: day}, {Generation: "c", Keep: 2 * day}} {
+		bucket := &memoryBucket{objects: map[string][]byte{name: nil}}
+		w := &sweeping{Sweeper: &Sweeper{Bucket: bucket, Backup: fixedAuthority{authority: now}}, authority: began}
+		err := w.delete(t.Context(), []string{name})
+		if _, stays := bucket.objects[name]; stays != (now != began) || stays != (err != nil) {
+			t.Errorf("with %+v, the result is %v, and the object stays: %t", now, err, stays)
+		}
+	}
+}
+
+func TestThereIsNoSweepWithoutTieredStorage(t *testing.T) {
+	w := &sweeping{Sweeper: &Sweeper{Tables: metadata.New(), Backup: fixedAuthority{}}}
+	if err := w.round(t.Context()); err != nil {
+		t.Errorf("a round has the result %v", err)
+	}
+	if err := w.Resume(t.Context()); err == nil || !strings.Contains(err.Error(), "tiered storage is off") {
+		t.Errorf("resume-sweep has the result %v", err)
+	}
 }

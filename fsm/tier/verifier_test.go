@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -209,6 +212,118 @@ func FuzzObjectName(f *testing.F) {
 		again, _, _ := parseName(objectName(row, number, 0))
 		if ok && again != o {
 			t.Errorf("%q is of %v and of %v", name, o, again)
+		}
+	})
+}
+
+// idleVerifier runs no background check.
+func (n *node) idleVerifier() *Verifier {
+	in := NewInspector(n.bucket, n.Tables)
+	return &Verifier{Inspector: in, GiveUp: n.topics.GiveUp, Generation: n.offloader.Generation}
+}
+
+// tierSegment moves one segment to the bucket, with three messages in queue 0 of each topic. It returns the index.
+func (n *node) tierSegment(topics ...string) string {
+	before := len(n.Tables.Tier().Segments)
+	for _, topic := range topics {
+		n.topic(topic, 1, forADay)
+		n.send(topic, 0, 3)
+	}
+	time.Sleep(reserved + aWhile)
+	rows := n.Tables.Tier().Segments
+	if len(rows) != before+1 {
+		n.t.Fatalf("%d segments have moved: %+v", len(rows)-before, n.loop.Stalled())
+	}
+	return IndexName(rows[before])
+}
+
+func TestALostIndexCostsOnlyTheReadableMessagesOfItsSegment(t *testing.T) {
+	withNode(t, 1<<20, func(t *testing.T, n *node) {
+		n.tierSegment("T", "earlier")
+		lost := n.tierSegment("T", "only", "purged")
+		n.tierSegment("T", "later")
+		_, err := n.topics.Purge(t.Context(), "purged", false)
+		n.must(err)
+		n.commit("T", 4)
+		n.must(n.bucket.Delete(t.Context(), lost))
+		v, before, want := n.idleVerifier(), n.Tables.Tier(), map[string]int64{"T": 3, "only": 3}
+		if got, err := v.AcceptLoss(t.Context(), nil, false); err != nil || len(got) > 0 || n.Tables.Tier() != before {
+			t.Errorf("the loss of no object has given up %v: %v", got, err)
+		}
+		for _, dryRun := range []bool{true, false} {
+			got, err := v.AcceptLoss(t.Context(), []string{lost}, dryRun)
+			if changed := n.Tables.Tier() != before; err != nil || !maps.Equal(got, want) || changed == dryRun {
+				t.Fatalf("dry run %t: the loss is %v, %v, want %v; it is recorded: %t", dryRun, got, err, want, changed)
+			}
+		}
+		n.wantLost(0, 2)
+		n.wantFrom("earlier", 0)
+		n.wantFrom("later", 0)
+		if got := n.consume(queueT); !slices.Equal(got, []int64{0, 1, 2, 6, 7, 8}) {
+			t.Errorf("the consumer gets %v", got)
+		}
+		if size, err := NewSizes(n.source).Of("T"); err != nil || size.Messages != 6 {
+			t.Errorf("the size is %+v, %v, want 6 messages", size, err)
+		}
+		if millis := n.source.StoreTimeAt("only", 0, 2); millis != -1 {
+			t.Errorf("a lost message has the store time %d", millis)
+		}
+	})
+}
+
+func TestALostIndexIsNotGivenUpWithoutItsLostNeighbour(t *testing.T) {
+	withNode(t, 1<<20, func(t *testing.T, n *node) {
+		lost := []string{n.tierSegment("T"), n.tierSegment("T")}
+		n.must(errors.Join(n.bucket.Delete(t.Context(), lost[0]), n.bucket.Delete(t.Context(), lost[1])))
+		v, before := n.idleVerifier(), n.Tables.Tier()
+		for i, name := range lost {
+			_, err := v.AcceptLoss(t.Context(), []string{name}, false)
+			if err == nil || !strings.HasSuffix(err.Error(), lost[1-i]+" is missing") || n.Tables.Tier() != before {
+				t.Fatalf("the loss of index %d alone has the result %v", i, err)
+			}
+		}
+	})
+}
+
+func TestAScanFailsAtALostIndex(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := sparseHistory(t, 1)
+		row := h.Tables.Tier().Segments[0]
+		h.must(h.bucket.Delete(t.Context(), IndexName(row)))
+		err := NewInspector(h.bucket, h.Tables).Scan(t.Context(), row, []string{"T"}, nil)
+		if want := h.bucket.Where(IndexName(row)) + " is missing"; err == nil || err.Error() != want {
+			t.Errorf("the error is %v, want %q", err, want)
+		}
+	})
+}
+
+func TestAStepContinuesInTheMiddleOfASegment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const last = stepObjects / 2
+		h := sparseHistory(t, last+1)
+		var lost []Fault
+		for i, name := range slices.Sorted(maps.Keys(h.bucket.objects)) {
+			// Without the first index, the step is full between the last index and its data object.
+			if isData := i%2 == 1; i == 0 || i > 1 && isData {
+				lost = append(lost, Fault{name, "is missing", true})
+				delete(h.bucket.objects, name)
+			}
+		}
+		v := &Verifier{Inspector: NewInspector(h.bucket, h.Tables), faults: map[string]Fault{}}
+		first, err := v.Step(t.Context(), Cursor{})
+		h.must(err)
+		second, err := v.Step(t.Context(), first.Next)
+		h.must(err)
+		if first.Objects != stepObjects || first.Next != (Cursor{last * segmentSize, 1}) || second.Objects != 1 {
+			t.Errorf("the steps have %d objects up to %+v, and then %d", first.Objects, first.Next, second.Objects)
+		}
+		if got := slices.Concat(first.Faults, second.Faults); !slices.Equal(got, lost) {
+			t.Errorf("the faults are %v, want %v", got, lost)
+		}
+		found, gauges := v.Findings(), map[string]float64{}
+		found.Metrics(func(name, _ string, value float64) { gauges[name] = value }, nil)
+		if found != (Findings{last + 1, lost[0]}) || gauges["tier_unreadable_objects"] != last+1 {
+			t.Errorf("the findings are %+v with the gauges %v", found, gauges)
 		}
 	})
 }
