@@ -19,3 +19,20 @@ func TestEveryCombinationOfOverridesCounts(t *testing.T) {
 		}
 	}
 }
+
+func TestNoLiteTopicEndsBeforeItsOverriddenExpiration(t *testing.T) {
+	const month = 30 * 24 * time.Hour
+	for idle, want := range map[time.Duration]time.Duration{
+		time.Minute: 15 * time.Minute, time.Hour: time.Hour, time.Hour + 1: 61 * time.Minute,
+		month: month, month + 1: 0,
+	} {
+		tables := filled(t)
+		tables.Override(Overrides{
+			Retentions:      map[string]time.Duration{"T": 9 * time.Hour},
+			LiteExpirations: map[string]time.Duration{"T": idle},
+		})
+		if got := tables.LiteExpiration("T"); got != want || tables.Retention("T") != 9*time.Hour {
+			t.Errorf("%v gives the expiration %v, want %v; the retention is %v", idle, got, want, tables.Retention("T"))
+		}
+	}
+}

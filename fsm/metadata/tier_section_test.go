@@ -1,7 +1,9 @@
 package metadata
 
 import (
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"raftmq/fsm/command"
@@ -48,4 +50,32 @@ func FuzzTierSection(f *testing.F) {
 			t.Errorf("%+v becomes %+v, %v", tier, again, err)
 		}
 	})
+}
+
+func TestAMalformedSectionOfTheTierIsRefused(t *testing.T) {
+	golden := string(goldenTierSection)
+	for name, section := range map[string]string{
+		"a cut length":          golden[:3],
+		"a cut head":            golden[:3+len(goldenTierHead)],
+		"a cut row":             golden[:len(golden)-1],
+		"a further byte":        golden + "\x00",
+		"an unknown generation": golden[:len(golden)-1] + "\x01",
+		"a repeated row":        encodeTier(&Tier{Segments: []command.TieredSegment{{From: 1}, {From: 1}}}),
+		"descending rows":       encodeTier(&Tier{Segments: []command.TieredSegment{{From: 2}, {From: 1}}}),
+		"a reversed hole":       strings.Replace(golden, `"to":6`, `"to":3`, 1),
+	} {
+		if _, err := new(tierPart).Restore(slices.Clip([]byte(section))); !errors.Is(err, errTierSection) {
+			t.Errorf("a section with %s has the result %v", name, err)
+		}
+	}
+}
+
+func TestEachTieredSegmentKeepsItsGeneration(t *testing.T) {
+	rows := []command.TieredSegment{{Generation: "b"}, {From: 1, Generation: "a"}, {From: 2, Generation: "b"}}
+	for count := range len(rows) + 1 {
+		got, err := decodeTier([]byte(encodeTier(&Tier{Segments: rows[:count]})))
+		if err != nil || !slices.Equal(got.Segments, rows[:count]) {
+			t.Errorf("%+v becomes %+v, %v", rows[:count], got, err)
+		}
+	}
 }
