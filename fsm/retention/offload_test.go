@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging/messagingtest"
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/queues"
 )
 
@@ -37,6 +39,41 @@ func TestAnOffloadWaitsAfterAFailureUnlessOnlyTheCountFailsOnAFullDisk(t *testin
 		err := l.offloadOldest(t.Context(), 0, command.Terms{Expired: true})
 		if !errors.Is(err, c.want) || (len(trims) > 0) != (c.want == nil) {
 			t.Errorf("%s: the log is trimmed to %v with the error %v, want the error %v", name, trims, err, c.want)
+		}
+	}
+}
+
+func TestFullFollowersMoveOneSegmentInARound(t *testing.T) {
+	tables := metadata.New()
+	on := command.KVPut{Namespace: metadata.SettingsNamespace, Key: metadata.TieredStorageSetting, Value: "true"}
+	if err := errors.Join(tables.PutSettings(messagingtest.Settings()),
+		tables.RaiseLevel(command.Raise{Level: command.LevelTier}), tables.PutKV(on)); err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		usedPercent         int64
+		peersFull, cleaning bool
+		want                int64
+	}{
+		"room everywhere":              {75, false, false, 0},
+		"full followers":               {10, true, false, 1},
+		"files that are being removed": {10, true, true, 0},
+		"a leader above its ratio too": {78, true, false, 3},
+	} {
+		f := &fakeStore{ages: hours(repeat(1, 9)...), space: used(c.usedPercent), cleaning: c.cleaning, now: time.Now}
+		l := newLoop(Config{Store: f, Tables: tables, PeersFull: func() bool { return c.peersFull }})
+		l.cfg.Offload = func(_ context.Context, from int64, terms command.Terms) (*command.Offload, error) {
+			if terms.Expired {
+				t.Errorf("with %s, the young segment at %d counts as expired", name, from)
+			}
+			return &command.Offload{From: from}, nil
+		}
+		l.cfg.Commit = func(_ context.Context, changes ...command.Change) error {
+			f.low = changes[0].(command.LogTrim).MinOffset
+			return nil
+		}
+		if l.offloadDue(t.Context()); f.low != c.want*segment || l.Stalled() != nil {
+			t.Errorf("with %s, %d segments have moved, want %d: %+v", name, f.low/segment, c.want, l.Stalled())
 		}
 	}
 }

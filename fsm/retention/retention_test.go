@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +16,8 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/queues"
 	"raftmq/fsm/transaction"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 const segment = 1 << 20
@@ -583,3 +587,25 @@ func TestDeletionWaitsForTheCountUnlessTheDiskIsFull(t *testing.T) {
 func (f *fakeStore) CleanedTo() int64 { return 0 }
 
 func (f *fakeStore) OffsetAtPosition(string, int32, int64) (int64, error) { return 0, nil }
+
+func TestTheOperatorLearnsWhatHoldsUpADeletion(t *testing.T) {
+	var log strings.Builder
+	var trims []int64
+	safe, failure := int64(segment), errors.New("no room")
+	l := newLoop(Config{
+		Store:   &fakeStore{ages: hours(100, 90, 1), space: used(80), now: time.Now},
+		Holders: []Holder{{"timers", func(context.Context, int64) (int64, error) { return safe, failure }}},
+		Commit:  collect(t, &trims),
+		Logger:  hclog.New(&hclog.LoggerOptions{Output: &log}),
+	})
+	for _, want := range []string{"the copies of timers (no room)", ""} {
+		l.round(t.Context())
+		if got := *l.Watch.waitsFor.Load(); got != want {
+			t.Errorf("the deletion waits for %q, want %q", got, want)
+		}
+		safe, failure = 2*segment, nil
+	}
+	if !slices.Equal(trims, []int64{segment, 2 * segment}) || strings.Count(log.String(), "hold up the deletion") != 1 {
+		t.Errorf("the trims are %v, with the log %s", trims, log.String())
+	}
+}

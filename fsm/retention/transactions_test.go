@@ -2,10 +2,14 @@ package retention
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 
 	"github.com/hashicorp/go-hclog"
@@ -29,4 +33,29 @@ func TestAnOrdinaryDeletionLogsNoWarning(t *testing.T) {
 	if !deleted || warnings.Len() > 0 {
 		t.Errorf("segments were deleted: %v, with the warnings %q", deleted, warnings.String())
 	}
+}
+
+func TestAGivenUpTransactionIsLostOnlyBeforeItExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, host := newNode(t, command.Newest, false), netip.MustParseAddrPort("10.0.0.7:4000")
+		n.stop()
+		ends, done := []int64{0}, make(chan error, 1)
+		for range 2 {
+			m := record.Message{Topic: []byte(record.CheckMaxTopic), BornHost: host, StoreHost: host}
+			n.svc.StoreMessage(&m, func(_ command.Result, err error) { done <- err })
+			if err := <-done; err != nil {
+				t.Fatal(err)
+			}
+			n.AwaitDispatch()
+			_, end := n.Store.LogRange()
+			ends = append(ends, end)
+		}
+		for expired, want := range [][]command.Loss{
+			{{Topic: record.CheckMaxTopic, ByDisk: 2}}, {{Topic: record.CheckMaxTopic, ByDisk: 1}}, nil,
+		} {
+			if got, err := n.loop.cfg.Unread(0, ends[expired], ends[2]); err != nil || !slices.Equal(got, want) {
+				t.Errorf("with %d expired copies, the losses are %+v, %v, want %+v", expired, got, err, want)
+			}
+		}
+	})
 }
