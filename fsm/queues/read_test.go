@@ -130,3 +130,65 @@ func TestEveryReadTellsGoneFromNotYet(t *testing.T) {
 		}
 	}
 }
+
+// fixedResult gives all reads of a queue the same result.
+type fixedResult struct {
+	queues.Source
+	status store.GetStatus
+	next   int64
+	found  [][]byte
+}
+
+func (fixedResult) MinOffset(string, int32) int64 { return 5 }
+
+func (s fixedResult) Get(_ *store.GetRequest, res *store.GetResult) {
+	res.Status, res.NextBeginOffset, res.Buffers, res.Count = s.status, s.next, s.found, len(s.found)
+}
+
+func TestMessageAtGivesOnlyTheMessageAtItsOffset(t *testing.T) {
+	n, host := newNode(t), netip.MustParseAddrPort("127.0.0.1:4000")
+	sixth := record.Append(nil, &record.Message{Topic: []byte("T"), QueueOffset: 6, BornHost: host, StoreHost: host})
+	for name, c := range map[string]struct {
+		offset int64
+		result fixedResult
+		want   error
+	}{
+		"of a deleted topic": {4, fixedResult{status: store.NoMessageInQueue}, queues.ErrGone},
+		"of its successor":   {5, fixedResult{status: store.NoMessageInQueue}, queues.ErrNotDispatched},
+		"in a hole":          {5, fixedResult{status: store.NoMatchedMessage, next: 6}, queues.ErrGone},
+		"that is not passed": {5, fixedResult{status: store.NoMatchedMessage, next: 5}, queues.ErrNotDispatched},
+		"in the bucket":      {5, fixedResult{status: store.Fetching, next: 5}, queues.ErrFetching},
+		"that is trimmed":    {5, fixedResult{status: store.Found, next: 7, found: [][]byte{sixth}}, queues.ErrGone},
+		"that is there":      {6, fixedResult{status: store.Found, next: 7, found: [][]byte{sixth}}, nil},
+	} {
+		c.result.Source = n.Store
+		reader, used := queues.New(queues.Config{Source: c.result, Tables: n.Raft.Tables}), false
+		err := reader.MessageAt("T", 0, c.offset, func(record.View) error {
+			used = true
+			return nil
+		})
+		if !errors.Is(err, c.want) || used != (c.want == nil) {
+			t.Errorf("a message %s has the error %v, want %v; a record was used: %t", name, err, c.want, used)
+		}
+	}
+}
+
+// replacedLog is the log of a node that is restoring a snapshot.
+type replacedLog struct{ queues.Source }
+
+func (replacedLog) Replacing() bool { return true }
+
+func TestNoLookupCountsWhileTheLogIsReplaced(t *testing.T) {
+	n := newNode(t)
+	reader, errs := queues.New(queues.Config{Source: replacedLog{n.Store}, Tables: n.Raft.Tables}), map[string]error{}
+	_, errs["OffsetByTime"] = reader.OffsetByTime("T", 0, 0)
+	_, errs["LastOffsetByTime"] = reader.LastOffsetByTime("T", 0, 0)
+	_, errs["OffsetAtPosition"] = reader.OffsetAtPosition("T", 0, 0)
+	_, errs["EarliestStoreTime"] = reader.EarliestStoreTime()
+	_, _, errs["RecordAt"] = reader.RecordAt(segment)
+	for lookup, err := range errs {
+		if !errors.Is(err, queues.ErrNotYet) {
+			t.Errorf("%s has the error %v", lookup, err)
+		}
+	}
+}
