@@ -75,3 +75,17 @@ func TestDamageNamesAllLostRanges(t *testing.T) {
 		t.Errorf("the damage is %q", damage)
 	}
 }
+
+func TestDamageSumsUpMoreThanFiveLostRanges(t *testing.T) {
+	var lost spans
+	for i := range int64(6) {
+		lost = append(lost, span{From: 10 * i, To: 10*i + 3})
+	}
+	const named = "[0, 3), [10, 13), [20, 23), [30, 33), [40, 43)"
+	const more = " and more (6 ranges with 18 bytes, up to offset 53)"
+	for count, want := range map[int]string{5: named, 6: named + more} {
+		if got := describeRanges(lost[:count]); got != want {
+			t.Errorf("%d ranges are described as %q, want %q", count, got, want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -119,4 +120,24 @@ func TestPiecesOfUnknownPurposeAreNamed(t *testing.T) {
 		pass(c, 60, true)
 		noted(t, b, "")
 	})
+}
+
+func TestALargeOlderPieceIsCheckedInParts(t *testing.T) {
+	to, data := newMemory(), make([]byte, readBytes+1)
+	data[0], data[readBytes] = 1, 1
+	p := newPiece("c1", 0, readBytes+1, Sum(data))
+	to.objects[p.Name] = data
+	var begun olderVerifier
+	run := &Transfer{To: to}
+	if size, err := begun.read(t.Context(), run, p.Name); size != readBytes || err != nil {
+		t.Fatalf("the first part has %d bytes, %v", size, err)
+	}
+	for rest, want := range map[string]error{"\x01": nil, "\x02": errBackup, "": errBackup} {
+		to.objects[p.Name] = append(data[:readBytes], rest...)
+		v := begun
+		size, err := v.read(t.Context(), run, p.Name)
+		if size != int64(len(rest)) || !errors.Is(err, want) || v.partial.Name != "" {
+			t.Errorf("the rest %q gives %d bytes and %v, want %v; %+v is unfinished", rest, size, err, want, v.partial)
+		}
+	}
 }
