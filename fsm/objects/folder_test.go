@@ -6,7 +6,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
+
+	"raftmq/scripts/testkit"
 )
 
 // TestFolderWrite: what a failed write leaves is either what was there, or the beginning of a segment.
@@ -72,5 +76,49 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestAFolderRefusesCallsWhileTooManyHang(t *testing.T) {
+	testkit.Eventually(t, "the end of the calls of earlier tests", func() bool { return calls.Load() == 0 })
+	folder := Folder(t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		back := make(chan struct{})
+		for i := range mostCalls {
+			ctx, giveUp := context.WithCancel(t.Context())
+			_, err := abandonable(ctx, func() (struct{}, error) {
+				giveUp()
+				return <-back, nil
+			})
+			if !errors.Is(err, context.Canceled) {
+				t.Errorf("call %d has the result %v", i, err)
+			}
+		}
+		if _, err := folder.List(t.Context(), ""); !errors.Is(err, errHanging) {
+			t.Errorf("a further call has the result %v", err)
+		}
+		close(back)
+		synctest.Wait()
+		if _, err := folder.List(t.Context(), ""); err != nil {
+			t.Errorf("the file system is back, and a call has the result %v", err)
+		}
+	})
+}
+
+func TestTwoWritersMayCreateTheSameFolder(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), TierDir)
+	if err := errors.Join(createDir(dir), createDir(dir)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAFailedPutNamesTheWholePath(t *testing.T) {
+	folder := Folder(t.TempDir())
+	obstacle := folder.Where("object" + Unfinished)
+	if err := os.Mkdir(obstacle, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := folder.Put(t.Context(), "object", nil); err == nil || !strings.Contains(err.Error(), obstacle) {
+		t.Errorf("the error is %v, want one about %s", err, obstacle)
 	}
 }
