@@ -2,8 +2,12 @@ package tiering
 
 import (
 	"errors"
+	"maps"
+	"math"
+	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftmq/commitlog/store"
@@ -61,4 +65,69 @@ func TestWarnings(t *testing.T) {
 	warns("tiered messages cannot be read")
 	r.HasBucket = false
 	warns("it has no --bucket")
+}
+
+func TestNothingIsReportedWithoutTieredStorage(t *testing.T) {
+	r := plainReporter()
+	r.HasBucket = false
+	var s api.NodeStatus
+	r.AddStatus(&s)
+	topic, topics := r.Topic(t.Context(), "A"), maps.Collect(r.Topics)
+	if s.Tiered != nil || len(s.Warnings) > 0 || topic != nil || len(topics) > 0 {
+		t.Errorf("the status has %+v and %q, and the topics have %+v and %+v", s.Tiered, s.Warnings, topic, topics)
+	}
+}
+
+func TestTheLeadersStatusNamesWhoHoldsTheMostTieredMessages(t *testing.T) {
+	r, want := tieredReporter(t), api.TierStatus{On: true, Segments: 3, ObjectBytes: 1500, SecondsWithoutBucket: 90}
+	names := func(holder *api.Holder) {
+		t.Helper()
+		var s api.NodeStatus
+		r.AddStatus(&s)
+		if want.Holder = holder; !reflect.DeepEqual(s.Tiered, &want) {
+			t.Errorf("the status is %+v, want %+v", s.Tiered, want)
+		}
+	}
+	commit(t, r, "g", "A", 9, 14, 14)
+	names(&api.Holder{Topic: "B", Messages: 42, Tiered: 30})
+	commit(t, r, "g", "B", 10, 10, 10)
+	names(&api.Holder{Topic: "A", Group: "g", Messages: 5, Tiered: 1})
+	commit(t, r, "g", "A", 10)
+	names(nil)
+
+	commit(t, r, "h", "A", 0)
+	r.Leads = func() bool { return false }
+	r.Outlook = func() *retention.Outlook { return &retention.Outlook{WithoutBucket: math.Inf(1)} }
+	want.SecondsWithoutBucket = -1
+	names(nil)
+}
+
+func TestTheMetricsOfTieredStorage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := tieredReporter(t)
+		r.Reads = func() tier.ReadStats {
+			return tier.ReadStats{Requests: 11, FailedRequests: 12, Bytes: 13, CacheBytes: 14, Failing: 15}
+		}
+		for seconds, stall := range map[float64]*retention.Stall{0: nil, 60: {Since: time.Now().Add(-time.Minute)}} {
+			r.Stalled = func() *retention.Stall { return stall }
+			got := map[string]float64{}
+			r.Metrics(func(name, _ string, value float64) { got["gauge "+name] = value },
+				func(name, _ string, value float64) { got["counter "+name] = value })
+			want := map[string]float64{
+				"gauge tier_enabled":                     1,
+				"gauge tier_segments":                    3,
+				"gauge tier_object_bytes":                1500,
+				"gauge tier_offload_stalled_seconds":     seconds,
+				"gauge tier_disk_without_bucket_seconds": 90,
+				"gauge tier_failing_reads":               15,
+				"gauge tier_cache_bytes":                 14,
+				"counter tier_read_requests_total":       11,
+				"counter tier_read_failures_total":       12,
+				"counter tier_read_bytes_total":          13,
+			}
+			if !maps.Equal(got, want) {
+				t.Errorf("the metrics are %v, want %v", got, want)
+			}
+		}
+	})
 }
