@@ -2,13 +2,19 @@ package lite_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
+	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
@@ -193,4 +199,113 @@ func (n *node) backlog() lite.Backlog {
 	b, err := n.Lite.Backlog(context.Background(), agents)
 	n.check(err)
 	return b
+}
+
+func (n *node) fails(what string, err, want error) {
+	n.t.Helper()
+	if !errors.Is(err, want) {
+		n.t.Fatalf("%s: got %v, want %v", what, err, want)
+	}
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func request(client string, wait time.Duration) pop.Request {
+	req := pop.Request{Group: group, Topic: parent, Client: client, Max: 1, Invisible: invisible, Wait: wait}
+	req.Check = func() error { return nil }
+	return req
+}
+
+func numbered(count int) (names []string) {
+	for i := range count {
+		names = append(names, fmt.Sprint("n", i))
+	}
+	return names
+}
+
+// sendToEach sends one message to each name, in batches.
+func (n *node) sendToEach(names []string) {
+	n.t.Helper()
+	for some := range slices.Chunk(names, 250) {
+		var body []byte
+		for _, name := range some {
+			props := record.AppendProperty(nil, record.PropertyLiteTopic, name)
+			body = record.AppendBatchEntry(body, record.BatchEntry{Body: []byte("m"), Properties: props})
+		}
+		n.check(n.sendWith(nil, body, true))
+	}
+}
+
+// sendLater is send after a second. It returns the store time.
+func (n *node) sendLater(bodies ...string) (millis int64) {
+	n.t.Helper()
+	time.Sleep(time.Second)
+	millis = time.Now().UnixMilli()
+	n.send(bodies...)
+	return millis
+}
+
+// sendAndHide sends two lists of bodies, and then hides all messages before the second list, as a retention does.
+func (n *node) sendAndHide(hidden, kept string) {
+	n.t.Helper()
+	n.send(strings.Fields(hidden)...)
+	floor := n.raft.Store.PublishedEnd()
+	n.send(strings.Fields(kept)...)
+	synctest.Wait()
+	n.raft.Tables.Lite.RaiseFloor(parent, floor)
+}
+
+// sendUnindexed sends messages that the index does not read until resume is called. A message to z precedes them.
+func (n *node) sendUnindexed(bodies ...string) (resume func()) {
+	n.t.Helper()
+	synctest.Wait()
+	held, resume := n.raft.HoldDispatch()
+	n.t.Cleanup(resume)
+	n.send("z")
+	<-held
+	n.send(bodies...)
+	return resume
+}
+
+var errDisk = errors.New("the disk fails")
+
+// disk is a store in which a test can fail or delay the index's reads.
+type disk struct {
+	lite.Store
+	checkpoint string
+	beforeRead atomic.Pointer[func() error]
+}
+
+func (d *disk) LiteIndexPath() string { return d.checkpoint }
+
+func (d *disk) ViewLog(off int64, size int) (mappedfile.View, error) {
+	if f := d.beforeRead.Load(); f != nil {
+		if err := (*f)(); err != nil {
+			return mappedfile.View{}, err
+		}
+	}
+	return d.Store.ViewLog(off, size)
+}
+
+func (d *disk) onRead(f func() error) { d.beforeRead.Store(&f) }
+
+func (d *disk) failWith(err error) { d.onRead(func() error { return err }) }
+
+// onDisk returns a further service with an index of its own, which has read the node's log. It serves no receive.
+func (n *node) onDisk() (*lite.Service, *disk) {
+	d := &disk{Store: n.raft.Store, checkpoint: filepath.Join(n.t.TempDir(), "checkpoint")}
+	s := lite.New(lite.Config{
+		Store:    d,
+		Queues:   n.Queues,
+		Tables:   n.raft.Tables,
+		Proposer: n.Service,
+		Commit:   n.Commit,
+		Now:      n.Now,
+		Logger:   n.Logger,
+	})
+	var wg sync.WaitGroup
+	wg.Go(func() { s.Follow(n.t.Context()) })
+	n.t.Cleanup(wg.Wait)
+	synctest.Wait()
+	return s, d
 }

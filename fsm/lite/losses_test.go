@@ -5,10 +5,16 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/lite"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 	"raftmq/fsm/retention"
 )
 
@@ -159,5 +165,115 @@ func TestTheNameThatGetsTheRowOfAnExpiredNameReachesOnlyItsSubscriber(t *testing
 		n.send("d1")
 		n.expect("x", "")
 		n.expect("y", "d1@0")
+	})
+}
+
+func (n *node) bindAnother(name string) inflight.Subscription {
+	g := metadata.Group{GroupConfig: command.DefaultGroup(name)}
+	g.LiteParent = parent
+	changes, err := n.raft.Tables.GroupChanges(g, 1)
+	n.check(err)
+	n.commit(changes...)
+	return inflight.Subscription{Topic: parent, Group: name}
+}
+
+func TestEachConsumerGroupLosesOnlyWhatItHasNotFinished(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		late := n.bindAnother("late")
+		var ends []int64
+		for _, body := range []string{"a0", "a1", "b0", "a2", "a3"} {
+			n.send(body)
+			ends = append(ends, n.raft.Store.PublishedEnd())
+		}
+		loses := func(expiredTo, to int64, want string) {
+			n.t.Helper()
+			losses, err := n.Lite.Unread(expiredTo, func(string) int64 { return to })
+			n.check(err)
+			shown := map[string][]any{}
+			for _, l := range losses {
+				shown[l.Group] = append(shown[l.Group], l.ByAge, l.ByDisk)
+			}
+			n.want("losses by age and by disk", shown, "map["+want+"]")
+		}
+		n.reset("a", lite.FromOffset, 1)
+		loses(0, 0, "")
+		loses(0, ends[0], "late:[0 1]")
+		loses(ends[1], ends[3], "agents:[1 2] late:[2 2]")
+		loses(ends[4], ends[4], "agents:[4 0] late:[5 0]")
+		n.raft.Tables.Lite.RaiseFloor(parent, ends[1])
+		loses(0, ends[4], "agents:[0 3] late:[0 3]")
+		n.reset("", lite.FromEnd, 0)
+		loses(0, ends[4], "late:[0 3]")
+		n.check(errorOf(n.Lite.Reset(n.t.Context(), late, "", lite.Start{From: lite.FromEnd}, false)))
+		loses(0, ends[4], "")
+	})
+}
+
+func TestLossesAreNotGuessedWhileMessagesAreUnderRepair(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.send("a0")
+		n.restart(func() {
+			n.changes = append(n.changes, func(cfg *messaging.Config) { cfg.Source = underRepair{n.raft.Store} })
+		})
+		_, err := n.Lite.Unread(0, func(string) int64 { return n.raft.Store.PublishedEnd() })
+		n.fails("the count", err, queues.ErrNotYet)
+	})
+}
+
+func allAreOld(time.Duration) func(store.Stamp) bool { return func(store.Stamp) bool { return true } }
+
+func TestNoNameExpiresInAParentWithoutAnExpiration(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		n.send("a0")
+		synctest.Wait()
+		n.check(n.Lite.Expire(n.t.Context(), allAreOld))
+		n.expect("x", "a0@0")
+	})
+}
+
+func TestAnExpiryCountsNeitherFinishedMessagesNorEarlierLosses(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.putParent(time.Hour)
+		late := n.bindAnother("late")
+		n.sendAndHide("a0 a1", "a2 b0 b1 b2")
+		n.reset("b", lite.FromOffset, 2)
+		n.check(n.Lite.Expire(n.t.Context(), allAreOld))
+		n.want("the backlog", n.backlog(), lite.Backlog{Expired: 2})
+		b, err := n.Lite.Backlog(n.t.Context(), late)
+		n.check(err)
+		n.want("the backlog of the other consumer group", b, lite.Backlog{Expired: 4})
+		n.want("expired names", n.Lite.Stats().Expired, 2)
+	})
+}
+
+func TestANameDoesNotExpireUntilItsUnreadMessagesCanBeCounted(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.putParent(time.Hour)
+		n.sendAndHide("a0", "a1 a2 b0")
+		s, d := n.onDisk()
+		d.failWith(errDisk)
+		n.fails("the expiry", s.Expire(n.t.Context(), allAreOld), errDisk)
+		n.want("expired and waiting messages", []int64{n.backlog().Expired, n.backlog().Messages()}, "[1 2]")
+		d.failWith(nil)
+		n.check(s.Expire(n.t.Context(), allAreOld))
+		n.want("the backlog", n.backlog(), lite.Backlog{Expired: 3})
+	})
+}
+
+func TestANameThatGrowsDuringASlowExpiryStays(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		n.putParent(time.Hour)
+		n.sendAndHide("a0", "a1")
+		s, d := n.onDisk()
+		d.onRead(func() error {
+			d.failWith(nil)
+			n.send("a2")
+			n.settle() // Now only the index knows that the name has grown.
+			return nil
+		})
+		n.check(s.Expire(n.t.Context(), allAreOld))
+		n.expect("x", "a1@1 a2@2")
+		n.want("expired names", s.Stats().Expired, 0)
+		n.want("commands", n.raft.Kinds[command.KindLiteEnd].Load(), 0)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -140,5 +141,44 @@ func TestEntriesWithoutASubscriberAreDroppedAndNothingIsSkipped(t *testing.T) {
 		n.want("the lag", n.backlog().Others.Messages, 2)
 		n.subscribe("y", "a")
 		n.expect("y", "a2@1 a3@2")
+	})
+}
+
+func TestARefusedReceiveTakesNothing(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		n.send("a0")
+		longest := strings.Repeat("x", 1024)
+		for what, change := range map[string]func(*pop.Request){
+			"no client id":      func(r *pop.Request) { r.Client = "" },
+			"a long client id":  func(r *pop.Request) { r.Client = longest + "x" },
+			"too many messages": func(r *pop.Request) { r.Max = pop.MaxMessages + 1 },
+			"a filter by tags":  func(r *pop.Request) { r.Match = func(int64) bool { return true } },
+			"an SQL filter":     func(r *pop.Request) { r.MatchProperties = func([]byte) bool { return true } },
+		} {
+			req := request("x", 0)
+			change(&req)
+			n.fails(what, errorOf(n.Lite.Receive(n.t.Context(), req, "")), pop.ErrLimit)
+		}
+		n.expect(longest, "a0@0")
+	})
+}
+
+func TestAClientHasALimitOfWaitingReceives(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		ctx, cancel := context.WithCancel(n.t.Context())
+		defer cancel()
+		ended := make(chan error, pop.MaxWaiting)
+		synctest.Wait()
+		for range pop.MaxWaiting {
+			go func() { ended <- errorOf(n.Lite.Receive(ctx, request("x", time.Minute), "")) }()
+		}
+		synctest.Wait()
+		n.fails("a further receive", errorOf(n.Lite.Receive(ctx, request("x", 0), "")), pop.ErrTooManyWaiting)
+		n.expect("y", "")
+		cancel()
+		for range pop.MaxWaiting {
+			n.fails("a waiting receive", <-ended, context.Canceled)
+		}
+		n.expect("x", "")
 	})
 }

@@ -132,3 +132,49 @@ func TestEachMessageOfABatchJoinsItsLiteTopic(t *testing.T) {
 		n.expect("x", "m0@0 m3@1")
 	})
 }
+
+func TestOnlyAnAdditionIsRefusedForNamesThatCannotCount(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		n.refused(n.tryChange("x", command.LiteAdd, "a"), messaging.ErrInvalid)
+		n.check(n.tryChange("x", command.LiteReplace, "a"))
+		n.want("subscriptions of a wildcard group", n.Lite.Stats().Subscriptions, 0)
+		n.bind(command.LiteGroup{})
+		n.check(n.tryChange("x", command.LiteReplace, "a", "b c"))
+		n.want("the set", n.raft.Tables.LiteSets.Names(member("x")), "[a]")
+	})
+}
+
+func TestTheQuotaOfAClientRefusesOnlyASetThatGrows(t *testing.T) {
+	run(t, command.LiteGroup{LiteClientQuota: new(int32(5))}, func(n *node) {
+		names := numbered(305) // A client may exceed its quota by 300.
+		n.subscribe("x", names...)
+		n.refused(n.tryChange("x", command.LiteAdd, "a"), messaging.ErrLiteSubscriptionLimit)
+		n.bind(command.LiteGroup{LiteClientQuota: new(int32(1))})
+		n.subscribe("x", names[0])
+		n.check(n.tryChange("x", command.LiteReplace, append(names[1:], "a")...))
+		n.check(n.tryChange("x", command.LiteRemove, "a", "unknown"))
+		n.want("subscriptions", n.Lite.Stats().Subscriptions, 304)
+		n.want("refusals", n.Lite.Stats().Refused, 1)
+	})
+}
+
+func TestATakeoverSucceedsAtTheLimitOfSubscriptions(t *testing.T) {
+	run(t, command.LiteGroup{LiteExclusive: true}, func(n *node) {
+		n.subscribe("x", "a", "b")
+		n.subscribe("y", "a", "c")
+		n.refused(n.tryChange("y", command.LiteAdd, "b", "d"), messaging.ErrLiteSubscriptionLimit)
+		n.subscribe("y", "b")
+		n.want("the names of y", n.raft.Tables.LiteSets.Size(member("y")), 3)
+	}, func(cfg *messaging.Config) { cfg.MaxLiteTopics = func() int { return 3 } })
+}
+
+func TestAnUnsubscriptionResetsOnlyTheNamesThatTheClientHad(t *testing.T) {
+	run(t, command.LiteGroup{LiteResetOnUnsubscribe: true}, func(n *node) {
+		n.send("a0", "b0")
+		n.reset("", lite.FromEnd, 0)
+		n.subscribe("x", "a")
+		n.subscribe("y", "a", "b")
+		n.check(n.tryChange("x", command.LiteRemove, "a", "b"))
+		n.expect("y", "a0@0")
+	})
+}
