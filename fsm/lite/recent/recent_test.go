@@ -233,3 +233,40 @@ func FuzzSection(f *testing.F) {
 		}
 	})
 }
+
+func TestAnAppendWithMalformedHintsStoresNothing(t *testing.T) {
+	s, log := filled()
+	send, end := log.newest().send("a", "c"), log.newest().to
+	for _, b := range [][]byte{send[:len(send)-1], append(bytes.Clone(send), 0), send[:len(send)/2]} {
+		if err := apply(s, log, b); !errors.Is(err, command.ErrMalformed) || log.newest().to != end {
+			t.Errorf("%d of %d bytes have stored %d bytes: %v", len(b), len(send), log.newest().to-end, err)
+		}
+	}
+}
+
+func TestOnlyAWholeSectionOfAKnownVersionIsRestored(t *testing.T) {
+	s, _ := filled()
+	section := s.Capture()(nil)
+	longer := append(bytes.Clone(section), 0)
+	for size := 1; size <= len(longer); size++ {
+		if _, err := s.Restore(longer[:size]); errors.Is(err, command.ErrMalformed) == (size == len(section)) {
+			t.Errorf("%d of %d bytes: %v", size, len(section), err)
+		}
+	}
+	section[0]++
+	if _, err := s.Restore(section); !errors.Is(err, command.ErrUnknown) {
+		t.Errorf("a later version: %v", err)
+	}
+}
+
+func TestAnEmptySectionEmptiesTheState(t *testing.T) {
+	s, _ := filled()
+	install, err := s.Restore(nil)
+	if err != nil || s.Rows() != 3 {
+		t.Fatalf("%d rows before the installation: %v", s.Rows(), err)
+	}
+	install()
+	if _, begun := s.First(); begun || s.Rows() != 0 || s.Horizon() != 0 || s.Expired(reader) != 0 {
+		t.Errorf("the state is %x", s.Capture()(nil))
+	}
+}
