@@ -1,6 +1,8 @@
 package subscriptions
 
 import (
+	"errors"
+	"fmt"
 	"testing"
 
 	"raftmq/fsm/command"
@@ -36,4 +38,35 @@ func FuzzSection(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestEvictionsAreRememberedUpToTheirLimit(t *testing.T) {
+	var r Registry
+	many, x, y := memberOf("g", "many"), memberOf("g", "x"), memberOf("g", "y")
+	fill := takeover(many, y)
+	for i := range 50_000 - 2 {
+		fill.Evictions = append(fill.Evictions, command.LiteEviction{LiteMember: many.LiteMember, Name: fmt.Sprint(i)})
+	}
+	for i, step := range []struct {
+		change command.LiteSubscribe
+		want   string
+	}{
+		{fill, "[a b]"},
+		{exclusive(many, command.LiteAdd, "0", "unknown"), "[a b c]"},
+		{exclusive(many, command.LiteReplace), "[a b c d]"},
+	} {
+		_ = r.Apply(step.change)
+		_ = r.Apply(takeover(x, y, "a", "b", "c", "d"))
+		if got := fmt.Sprint(r.EvictedNames(x)); got != step.want {
+			t.Errorf("step %d: the evictions are %s, want %s", i, got, step.want)
+		}
+	}
+}
+
+func TestAnIncompleteSectionIsRefused(t *testing.T) {
+	for size := 1; size < len(goldenSection); size++ {
+		if _, err := new(Registry).Restore([]byte(goldenSection[:size])); !errors.Is(err, command.ErrMalformed) {
+			t.Errorf("%d bytes: %v", size, err)
+		}
+	}
 }
