@@ -3,6 +3,7 @@ package liteindex
 import (
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"runtime"
@@ -106,4 +107,33 @@ func BenchmarkMillionNames(b *testing.B) {
 	}
 	b.ReportMetric(float64(memory.HeapAlloc)/1e6, "heap-MB")
 	b.ReportMetric(float64(len(checkpoint))/1e6, "file-MB")
+}
+
+func TestACheckpointWithImpossibleContentIsRefused(t *testing.T) {
+	stream := func(name string, id, first, next int64, marks ...int64) []byte {
+		b := record.AppendNumbers(record.AppendText(nil, name), id, next, 0, 0, first, 0, int64(len(marks)))
+		return record.AppendNumbers(b, marks...)
+	}
+	checkpoint := func(rows ...[]byte) []byte {
+		b := record.AppendNumbers(record.AppendText(head{}.encode(), "T"), 0, int64(len(rows)))
+		return append(b, slices.Concat(rows...)...)
+	}
+	sound := checkpoint(stream("a", 1, 0, 1), stream("b", 2, 0, BlockSize, 5))
+	if _, _, err := decodeCheckpoint(sealed(sound)); err != nil {
+		t.Fatal(err)
+	}
+	for what, b := range map[string][]byte{
+		"a bad name":              checkpoint(stream("a b", 1, 0, 1)),
+		"no id":                   checkpoint(stream("a", 0, 0, 1)),
+		"no message":              checkpoint(stream("a", 1, 1, 1)),
+		"too many marks":          checkpoint(stream("a", 1, 0, BlockSize-1, 5)),
+		"a repeated id":           checkpoint(stream("a", 1, 0, 1), stream("b", 1, 0, 1)),
+		"a missing byte":          sound[:len(sound)-1],
+		"a record behind its end": head{last: 2, to: 1}.encode(),
+		"a later version":         append([]byte("RMQLITE\x02"), sound[len(magic):]...),
+	} {
+		if _, _, err := decodeCheckpoint(sealed(b)); !errors.Is(err, errMalformed) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
 }

@@ -3,6 +3,7 @@ package liteindex
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -287,5 +288,19 @@ func TestARebuildStopsAtADamagedLink(t *testing.T) {
 		r.check(err)
 		time.Sleep(2 * time.Second)
 		r.compare()
+	})
+}
+
+func TestALogThatContradictsItselfIsReadOnceAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.send("a")
+		r.append(message("a", record.LiteLink{Stream: 1, Offset: 2}, r.store.NextPosition))
+		for _, want := range []uint64{2, 3} {
+			time.Sleep(59 * time.Second)
+			if r.Rebuilds() != want || !errors.Is(r.Failure(), errBroken) {
+				t.Fatalf("%d rebuilds, want %d, and the failure %v", r.Rebuilds(), want, r.Failure())
+			}
+		}
 	})
 }
