@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/hex"
 	"net/netip"
 	"slices"
@@ -92,4 +93,23 @@ func FuzzLiteNotes(f *testing.F) {
 			t.Errorf("%v has changed", notes)
 		}
 	})
+}
+
+func TestAMalformedLiteNoteIsNotVisited(t *testing.T) {
+	for what, second := range map[string][]int64{
+		"no offset":                 {0, 1},
+		"a negative consumer group": {-1, 0, 0},
+		"no stream":                 {0, -1, 0},
+		"a negative offset":         {0, 0, -1},
+	} {
+		var body []byte
+		for _, number := range append([]int64{LiteEnded, 1, 0}, second...) {
+			body = binary.AppendVarint(body, number)
+		}
+		var notes []LiteNote
+		err := RangeLiteNotes(body, func(note LiteNote) { notes = append(notes, note) })
+		if err == nil || !slices.Equal(notes, []LiteNote{{LiteEnded, 1, 0}}) {
+			t.Errorf("%s: %v, %v", what, notes, err)
+		}
+	}
 }
