@@ -478,3 +478,15 @@ func TestClosed(t *testing.T) {
 		}
 	}
 }
+
+func TestNextPositionIsWhereAppendPutsARecord(t *testing.T) {
+	const fitting = testSegment - 200 - record.BlankMinSize
+	for size, want := range map[int]int64{fitting: 200, fitting + 1: testSegment} {
+		l := openLog(t, testConfig(t.TempDir()))
+		apply(t, l, 1, "T", 0, records("T", 0, 1, 200, 1000, 0), 1)
+		next := l.NextPosition(size)
+		if a := apply(t, l, 2, "T", 0, records("T", 0, 1, size, 1000, 0), 1); next != want || a.PhyOffset != want {
+			t.Errorf("%d bytes were announced at %d and are at %d, want %d", size, next, a.PhyOffset, want)
+		}
+	}
+}
