@@ -282,3 +282,12 @@ func TestSegmentFails(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestPublishedEndIncludesWriteBuffers(t *testing.T) {
+	s := open(t, pooled(t, t.TempDir()))
+	apply(t, s, 1, command{topic: "A", bodies: [][]byte{[]byte("one")}, stored: 5})
+	s.Publish()
+	if got, want := s.PublishedEnd(), s.Position().LogEnd; got != want || got == 0 {
+		t.Errorf("the published records end at %d, want %d", got, want)
+	}
+}

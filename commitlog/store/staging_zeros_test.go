@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/hex"
 	"hash/crc32"
 	"os"
@@ -45,5 +46,20 @@ func TestStagedZerosTakeNoSpace(t *testing.T) {
 	}
 	if frame := hex.EncodeToString(file[pieceHeaderSize:][:frameHeaderSize]); frame != "8010000014298c12dd00ce4c" {
 		t.Errorf("the frame of 1 MiB of zeros is %s", frame)
+	}
+}
+
+func TestAFrameWithAnImpossibleLengthIsNone(t *testing.T) {
+	body, most := []byte("abc"), uint32(len(stagedZeros))
+	for length, want := range map[uint32][]byte{
+		0: nil, 3: body, 4: nil,
+		flagZeros: nil, flagZeros | most: stagedZeros[:], flagZeros | (most + 1): nil,
+	} {
+		b := binary.BigEndian.AppendUint32(nil, length)
+		b = binary.BigEndian.AppendUint32(b, crc32.Checksum(want, castagnoli))
+		b = binary.BigEndian.AppendUint32(b, frameSum(b, 7))
+		if f, ok := frameAt(append(b, body...), 7); ok != (want != nil) || !bytes.Equal(f.bytes, want) {
+			t.Errorf("the length %#x gives %d bytes, %t", length, len(f.bytes), ok)
+		}
 	}
 }
