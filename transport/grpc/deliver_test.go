@@ -5,11 +5,13 @@ import (
 	"compress/zlib"
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/queues"
 	"raftmq/scripts/testkit"
 	"raftmq/transport"
 
@@ -22,14 +24,21 @@ func littleMemory(cfg *Config, _ *transport.Config) { cfg.ReceiveMemory = 1 << 2
 
 // storeBody stores a body in T as a remoting producer does.
 func (n *node) storeBody(t *testing.T, body string, compressed bool) {
-	send := messaging.Send{Message: record.Message{Topic: []byte("T"), Body: []byte(body), BornHost: fuzzHost}}
+	m := record.Message{Body: []byte(body)}
 	if compressed {
 		var packed bytes.Buffer
 		w := zlib.NewWriter(&packed)
 		_, _ = w.Write([]byte(body))
 		_ = w.Close()
-		send.Message.Body, send.Message.SysFlag = packed.Bytes(), record.SysFlagCompressed
+		m.Body, m.SysFlag = packed.Bytes(), record.SysFlagCompressed
 	}
+	n.storeMessage(t, m)
+}
+
+// storeMessage stores a message in this node's share of T.
+func (n *node) storeMessage(t *testing.T, m record.Message) {
+	m.Topic, m.BornHost = []byte("T"), fuzzHost
+	send := messaging.Send{Message: m}
 	if err := await(t.Context(), func(done func(error)) {
 		send.Done = done
 		if err := n.messaging.Send(&send); err != nil {
@@ -105,4 +114,26 @@ func TestAnAnswerLargerThanTheMemoryIsWritten(t *testing.T) {
 			t.Errorf("a body has %d bytes", len(m.Body))
 		}
 	}
+}
+
+func TestALargeMessageThatIsBeingFetchedComesLater(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var fetched atomic.Bool
+		leader := newLeader(t, func(cfg *Config, _ *transport.Config) {
+			recordAt := cfg.RecordAt
+			cfg.RecordAt = func(phyOffset int64) ([]byte, func(), error) {
+				if !fetched.Load() {
+					return nil, nil, queues.ErrFetching
+				}
+				return recordAt(phyOffset)
+			}
+		})
+		c, large := leader.connect(t, leader), strings.Repeat("large", 60<<10)
+		leader.storeBody(t, large, false)
+		c.expect(pb.Code_TOO_MANY_REQUESTS)(c.tryReceive(patiently))
+		fetched.Store(true)
+		if m := c.receive(1)[0]; string(m.Body) != large {
+			t.Errorf("the body has %d bytes", len(m.Body))
+		}
+	})
 }

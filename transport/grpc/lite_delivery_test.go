@@ -1,9 +1,11 @@
 package grpc
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"raftmq/fsm/command"
 	"raftmq/fsm/raftnode"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -149,5 +151,60 @@ func TestAListenerStaysConcurrentWhenItsGroupBecomesOrderly(t *testing.T) {
 		c.send(liteMessages("a", "a")...)
 		c.sync(partialAdd, "a")
 		c.receiveLite("a0", asJava)
+	})
+}
+
+func TestAnAcknowledgementTellsWhichHandlesAreStale(t *testing.T) {
+	liteEverywhere(t, "", func(t *testing.T, c *client) {
+		if c.node != c.leader { // A follower that knows this level forwards the binary form.
+			raise := command.Raise{Level: levelBinaryAck}
+			entry, _ := command.AppendJSON(command.AppendEntryHead(nil), raise.Kind(), raise)
+			c.node.raft.Apply(entry)
+		}
+		c.sync(partialAdd, "a", "b")
+		c.send(liteMessages("a", "b")...)
+		held := c.receiveLite("a0 b0")
+		c.expect(pb.Code_OK)(c.changeInvisible(handleOf(held[0]), time.Second))
+		c.receiveLite("a0")
+		response, err := c.ack(handleOf(held[0]), handleOf(held[1]))
+		var codes []pb.Code
+		for _, entry := range response.GetEntries() {
+			codes = append(codes, entry.Status.Code)
+		}
+		if !slices.Equal(codes, []pb.Code{pb.Code_INVALID_RECEIPT_HANDLE, pb.Code_OK}) {
+			t.Errorf("the codes are %v: %v", codes, err)
+		}
+	})
+}
+
+func TestASuspendedMessageIsNotTakenForALostBatch(t *testing.T) {
+	liteAtLeader(t, "", func(t *testing.T, c *client) {
+		c.sync(partialAdd, "a", "b")
+		c.send(liteMessages("a")...)
+		suspended := c.receiveLite("a0", asGo)[0]
+		time.Sleep(time.Second)
+		c.send(liteMessages("b")...)
+		c.receiveLite("b0", asGo)
+		time.Sleep(time.Second)
+		c.expect(pb.Code_OK)(c.ChangeInvisibleDuration(c.ctx, &pb.ChangeInvisibleDurationRequest{
+			Group:             named("G"),
+			Topic:             named("T"),
+			ReceiptHandle:     handleOf(suspended),
+			InvisibleDuration: durationpb.New(time.Hour),
+			Suspend:           new(true),
+		}))
+		time.Sleep(time.Second)
+		c.leader.raft.Follow(2, "")
+		c.leader.raft.Lead(2)
+		follower := newNode(t, c.leader.addr)
+		follower.raft.Follow(2, "other")
+		c = c.movedTo(follower)
+		c.startAs(pb.ClientType_LITE_PUSH_CONSUMER)
+		began := time.Now()
+		c.consumeLite("b0", asGo)
+		if pause := time.Since(began); pause > 2*time.Second {
+			t.Errorf("the lost batch has come after %v", pause)
+		}
+		c.receivesNothing()
 	})
 }

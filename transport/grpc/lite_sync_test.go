@@ -8,8 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/lite"
+	"raftmq/fsm/pop/inflight"
 	"raftmq/scripts/testkit"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -248,4 +250,59 @@ func TestOnlyNodeJSRegainsALostNameWithItsCompleteSet(t *testing.T) {
 			c.consumeLite("a0")
 		})
 	}
+}
+
+func TestACompleteSetIncludesNoChangeOfAnotherConsumerGroup(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		order, committed := newSyncOrder(), make(chan error)
+		for group, name := range map[string]string{"G": "added", "H": "foreign"} {
+			add := liteSync{Group: group, Action: command.LiteAdd, Names: []string{name}}
+			go func() { _ = order.run(t.Context(), add, func(*liteSync) error { return <-committed }) }()
+		}
+		synctest.Wait()
+		time.AfterFunc(time.Second, func() { close(committed) })
+		var sent []string
+		err := order.run(t.Context(), liteSync{Group: "G", Action: command.LiteReplace}, func(change *liteSync) error {
+			sent = change.Names
+			return nil
+		})
+		if err != nil || !slices.Equal(sent, []string{"added"}) {
+			t.Errorf("the complete set is %v: %v", sent, err)
+		}
+	})
+}
+
+func TestAnOffsetCountsOnlyInTheShareThatHasTheNameNow(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		all := joined(t, []string{"x", "y"})
+		x, y := all.groups["x"], all.groups["y"]
+		x.serveLite(t, "")
+		y.serveLite(t, "")
+		all.copyListings()
+		c := all.connect("x")
+		for range 3 { // The name lies in x, and y has earlier messages of it.
+			props := record.AppendProperty(nil, record.PropertyLiteTopic, "a")
+			y.storeMessage(t, record.Message{Body: []byte("earlier"), Properties: props})
+			c.send(liteMessages("a")...)
+		}
+		for _, step := range []struct {
+			option *pb.OffsetOption
+			lags   []int64
+		}{
+			{&pb.OffsetOption{OffsetType: &pb.OffsetOption_Offset{Offset: 2}}, []int64{1, 3}},
+			{&pb.OffsetOption{OffsetType: &pb.OffsetOption_Policy_{Policy: pb.OffsetOption_MAX}}, []int64{0, 0}},
+			{&pb.OffsetOption{OffsetType: &pb.OffsetOption_TailN{TailN: 2}}, []int64{2, 0}},
+			{&pb.OffsetOption{OffsetType: &pb.OffsetOption_Policy_{Policy: pb.OffsetOption_MIN}}, []int64{3, 3}},
+		} {
+			request := syncOf(partialAdd, "a")
+			request.OffsetOption = step.option
+			c.expect(pb.Code_OK)(c.SyncLiteSubscription(c.ctx, request))
+			for i, share := range []*lite.Service{x.messaging.Lite, y.messaging.Lite} {
+				b, err := share.Backlog(t.Context(), inflight.Subscription{Topic: "T", Group: "G"})
+				if err != nil || b.Subscribed.Messages != step.lags[i] {
+					t.Errorf("after %v, share %d has %+v, want the lag %d: %v", step.option, i, b, step.lags[i], err)
+				}
+			}
+		}
+	})
 }

@@ -1,10 +1,12 @@
 package grpc
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 )
@@ -63,5 +65,31 @@ func TestALiteSendWaitsForTheIndex(t *testing.T) {
 		c.startAs(pb.ClientType_LITE_SIMPLE_CONSUMER)
 		c.sync(partialAdd, "a")
 		c.consumeLite("a0 a1 a2 a3")
+	})
+}
+
+func TestTheSettingsOfALiteConsumerHaveItsLimits(t *testing.T) {
+	liteEverywhere(t, `"liteClientQuota":7`, func(t *testing.T, c *client) {
+		settings := settingsOfType(pb.ClientType_LITE_PUSH_CONSUMER, "G", "T")
+		_, first, err := c.settings(settings)
+		got := first.GetSettings().GetSubscription()
+		if got.GetLiteSubscriptionQuota() != 7 || got.GetMaxLiteTopicSize() != 64 {
+			t.Errorf("%v, %v", first, err)
+		}
+		err = new(groupInfo).addLiteSettings(settings)
+		if err == nil || statusOf(err).Code != pb.Code_ILLEGAL_CONSUMER_GROUP {
+			t.Errorf("with the answer of a leader whose release has no lite topics: %v", err)
+		}
+	})
+}
+
+// The next leader may have bound the consumer group already.
+func TestADeposedLeaderDoesNotCallAConsumerGroupUnbound(t *testing.T) {
+	liteAtLeader(t, "", func(t *testing.T, c *client) {
+		c.leader.raft.Stale.Store(true)
+		_, err := c.leader.checkBinding(t.Context(), &consumer{Group: "new", Type: pb.ClientType_LITE_PUSH_CONSUMER})
+		if !errors.Is(err, messaging.ErrNotLeader) {
+			t.Errorf("got %v, want %v", err, messaging.ErrNotLeader)
+		}
 	})
 }
