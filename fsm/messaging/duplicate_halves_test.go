@@ -9,6 +9,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/raftnode"
 	"raftmq/scripts/testkit"
 )
 
@@ -32,7 +33,7 @@ func (n *node) share(key string, duplicates int) *messaging.Send {
 
 func (n *node) fillSegment(topic string) {
 	for at := int64(0); at < n.raft.Store.SegmentSize(); {
-		at = n.put(topic, "", strings.Repeat("x", 4<<20)).PhyOffset
+		at = n.put(topic, "", strings.Repeat("x", int(n.raft.Store.SegmentSize()/8))).PhyOffset
 	}
 }
 
@@ -157,5 +158,18 @@ func TestDuplicatesAreNotRecordedBelowTheirLevel(t *testing.T) {
 		if halves := n.raft.Tables.HalvesWithDuplicates(); len(halves) > 0 {
 			t.Errorf("the tables have duplicates of %v", halves)
 		}
+	})
+}
+
+func TestADuplicateHalfMessageFailsWithItsRecord(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newSharingNode(t)
+		first := n.put("T", sharedHalf, "body")
+		n.raft.Refuse.Store(&raftnode.ErrBusy)
+		is(t, n.send(retry("T", sharedHalf, "body")), messaging.ErrBusy)
+		n.raft.Refuse.Store(nil)
+		n.raft.Lose.Store(&raftnode.ErrLeadershipLost)
+		is(t, n.send(retry("T", sharedHalf, "body")), messaging.ErrOutcomeUnknown)
+		n.sendsAs(retry("T", sharedHalf, "body"), first)
 	})
 }

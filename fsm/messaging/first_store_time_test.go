@@ -62,3 +62,16 @@ func TestTheRetryOfAPullerIsAsOldAsItsMessageWithRocketMQsProperties(t *testing.
 		}
 	})
 }
+
+func TestARetryInTheBucketHasNoAgeYet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := popNode(t)
+		b := n.useBucket()
+		n.put("%RETRY%g", "RETRY_TOPIC=T,"+record.PropertyStoredFirst+"=5000", "a")
+		synctest.Wait()
+		b.away.Store(true)
+		equal(t, "the time while the bucket is away", n.StoreTimes()("%RETRY%g", 0, 0), -1)
+		b.away.Store(false)
+		equal(t, "the time afterwards", n.StoreTimes()("%RETRY%g", 0, 0), 5000)
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/raftnode"
 	"raftmq/scripts/testkit"
 )
 
@@ -241,5 +242,20 @@ func TestGivenUpBeforeTheUpgrade(t *testing.T) {
 		}
 		is(t, n.end(late, "p", false), messaging.ErrCommitted)
 		n.delivers(1, "committed", "late")
+	})
+}
+
+func TestARefusedResumeChangesNothing(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newOutcomeNode(t)
+		withoutKey := n.put("U", "TRAN_MSG=true,PGROUP=p", "body")
+		copied := n.giveUp(withoutKey)
+		n.change(command.TopicPut{Topic: messaging.NewTopic(record.HalfTopic, 1)})
+		n.raft.Refuse.Store(&raftnode.ErrBusy)
+		is(t, n.resume(copied), messaging.ErrBusy)
+		n.raft.Refuse.Store(nil)
+		n.delivers(1)
+		is(t, n.resume(copied), nil)
+		is(t, n.end(withoutKey, "p", true), messaging.ErrResumed) // No resume is under way, so this refusal is final.
 	})
 }

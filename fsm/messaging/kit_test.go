@@ -1,11 +1,13 @@
 package messaging_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,10 +35,20 @@ func newNode(t testing.TB, change ...func(*messaging.Config)) *node {
 }
 
 func newNodeOn(t testing.TB, cfg store.Config, change ...func(*messaging.Config)) *node {
-	raft := messagingtest.Open(t, messagingtest.Settings(), cfg)
+	cluster := messagingtest.Settings()
+	cluster.SegmentSize = cmp.Or(cfg.SegmentSize, cluster.SegmentSize)
+	raft := messagingtest.Open(t, cluster, cfg)
 	n := &node{raft.Service(change...), t, raft}
 	raft.Lead(1)
 	n.change(command.TopicPut{Topic: messaging.NewTopic("T", 4)})
+	return n
+}
+
+// newSmallNode has the further topic U, and segments that fill quickly.
+func newSmallNode(t *testing.T) *node {
+	cfg := store.Config{SegmentSize: 64 << 10, MessageIndexEnable: true, MaxHashSlotNum: 100, MaxIndexNum: 400}
+	n := nodeAt(t, command.Newest, cfg)
+	n.change(command.TopicPut{Topic: messaging.NewTopic("U", 4)})
 	return n
 }
 
@@ -165,5 +177,52 @@ func (l *logLines) want(t *testing.T, text string, count int) {
 	defer l.mu.Unlock()
 	if got := strings.Count(l.text.String(), text); got != count {
 		t.Errorf("%d lines with %q, want %d", got, text, count)
+	}
+}
+
+// bucket is a source of messages that can be away, like that of tiered storage.
+type bucket struct {
+	*store.Store
+	away atomic.Bool
+}
+
+func (b *bucket) Get(req *store.GetRequest, res *store.GetResult) {
+	if b.away.Load() {
+		res.Release()
+		res.Status, res.Count, res.NextBeginOffset = store.Fetching, 0, req.Offset
+		return
+	}
+	b.Store.Get(req, res)
+}
+
+// useBucket restarts the service, which then reads all queues from a bucket.
+func (n *node) useBucket(change ...func(*messaging.Config)) *bucket {
+	b := &bucket{Store: n.raft.Store}
+	n.restart(append(change, func(c *messaging.Config) { c.Source = b })...)
+	return b
+}
+
+func (n *node) restart(change ...func(*messaging.Config)) {
+	n.Close()
+	n.Service = n.raft.Service(change...)
+}
+
+// setOffset stores an offset of the group g in queue 0.
+func (n *node) setOffset(topic string, offset int64) {
+	n.t.Helper()
+	n.change(command.OffsetsCommit{Offsets: []command.ConsumerOffset{{Group: "g", Topic: topic, Offset: offset}}})
+}
+
+func equal[T comparable](t testing.TB, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Fatalf("%s: got %+v, want %+v", what, got, want)
+	}
+}
+
+func says(t testing.TB, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Fatalf("the error is %v, want one with %q", err, text)
 	}
 }

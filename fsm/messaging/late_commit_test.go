@@ -1,6 +1,7 @@
 package messaging_test
 
 import (
+	"fmt"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/raftnode"
 	"raftmq/scripts/testkit"
 )
 
@@ -183,5 +185,85 @@ func TestChecksEndWhileARollbackIsReplicated(t *testing.T) {
 		}
 		n.raft.Paused.Store(false)
 		is(t, <-rolledBack, nil)
+	})
+}
+
+// deleteFirstSegment needs a log that fillSegment has filled, and a test in simulated time.
+func (n *node) deleteFirstSegment() {
+	n.change(command.LogTrim{MinOffset: n.raft.Store.SegmentSize()})
+	eventually(n.t, "the trim", func() bool {
+		low, _ := n.raft.Store.LogRange()
+		return low > 0
+	})
+	synctest.Wait()
+}
+
+func (n *node) commitLate(half *messaging.Send) error {
+	end := messaging.End{PhyOffset: half.PhyOffset, QueueOffset: half.QueueOffset, Group: "p", Commit: true}
+	return await(func(done func(error)) { n.Transactions.CommitLate("user", end, done) })
+}
+
+func TestALostCommitIsCountedOnceAfterFailedTries(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newSmallNode(t)
+		b, half := n.useBucket(), n.open("body")
+		is(t, n.rollBackForCheck(half), nil)
+		n.fillSegment("T")
+		n.deleteFirstSegment()
+		commit := func(want error, losses int64) {
+			t.Helper()
+			is(t, n.end(half, "p", true), want)
+			equal(t, "the lost messages", n.raft.Tables.Losses().Messages.Disk, losses)
+		}
+		b.away.Store(true)
+		commit(messaging.ErrBusy, 0)
+		b.away.Store(false)
+		n.raft.Refuse.Store(&raftnode.ErrBusy)
+		commit(messaging.ErrBusy, 0)
+		n.raft.Refuse.Store(nil)
+		n.raft.Lose.Store(&raftnode.ErrLeadershipLost)
+		commit(messaging.ErrOutcomeUnknown, 0)
+		commit(messaging.ErrNoMessage, 1)
+		commit(messaging.ErrNoMessage, 1)
+	})
+}
+
+func TestALateCommitWaitsForTheCopyInTheBucket(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var log logLines
+		n := newSmallNode(t)
+		b, half := n.useBucket(log.use), n.open("body")
+		n.fillSegment("T")
+		n.giveUp(half)
+		n.deleteFirstSegment()
+		b.away.Store(true)
+		is(t, n.commitLate(half), messaging.ErrBusy)
+		time.Sleep(10 * time.Second)
+		b.away.Store(false)
+		time.Sleep(10 * time.Second)
+		n.delivers(0, "body")
+		log.want(t, "a late commit has failed", 1)
+		log.want(t, "a late commit has succeeded", 1)
+	})
+}
+
+func TestALateCommitThatAnOperatorOvertakesIsLoggedAndDropped(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var log logLines
+		n := newSmallNode(t)
+		n.restart(log.use)
+		synctest.Wait()
+		half := n.open("body")
+		n.giveUp(half)
+		n.raft.AwaitDispatch()
+		n.raft.Refuse.Store(&raftnode.ErrBusy)
+		is(t, n.commitLate(half), messaging.ErrBusy)
+		n.raft.Refuse.Store(nil)
+		is(t, n.Transactions.Decide(half.PhyOffset, false, nil), nil)
+		time.Sleep(10 * time.Second)
+		n.delivers(0)
+		log.want(t, fmt.Sprintf("id=%s user=user retrying=true", half.IDs), 1)
+		log.want(t, fmt.Sprintf("id=%s user=user retrying=false", half.IDs), 1)
+		log.want(t, "a late commit has succeeded", 0)
 	})
 }

@@ -1,11 +1,14 @@
 package messaging_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/queues"
+	"raftmq/scripts/testkit"
 )
 
 func TestAPullerThatHasOffsetsInATopicIsNotNew(t *testing.T) {
@@ -57,4 +60,22 @@ func TestANewGroupBeginsAtAFirstMessageThatIsNotDispatched(t *testing.T) {
 	if offset, ok, err := n.Queues.PullStart("new", "T", 0, queues.FromLast); offset != 0 || !ok || err != nil {
 		t.Errorf("the consumer group begins at %d, %t, error %v", offset, ok, err)
 	}
+}
+
+func TestOffsetsAroundATime(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newNode(t)
+		for _, pause := range []time.Duration{time.Second, 0, time.Second, time.Second} {
+			n.put("T", "", "a")
+			time.Sleep(pause)
+		}
+		middle := n.stored("T", 0, 1).StoreTimestamp
+		for after, want := range map[int64][2]int64{-1: {1, 0}, 0: {1, 2}, 1: {3, 2}, 1001: {4, 3}} {
+			first, err := n.Offsets.AtTime("T", 0, middle+after, false)
+			is(t, err, nil)
+			last, err := n.Offsets.AtTime("T", 0, middle+after, true)
+			is(t, err, nil)
+			equal(t, fmt.Sprintf("the first and the last offset at %+d ms", after), [2]int64{first, last}, want)
+		}
+	})
 }

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/queues"
 	"raftmq/scripts/testkit"
 )
 
@@ -85,5 +87,21 @@ func TestCheckAgain(t *testing.T) {
 			}
 		}
 		n.delivers(0, "open", "by-copy", "by-half")
+	})
+}
+
+func TestAHalfMessageInTheBucketDoesNotCountAsDeleted(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newOutcomeNode(t)
+		b := n.useBucket()
+		copied := n.giveUp(n.open("body"))
+		n.raft.AwaitDispatch()
+		b.away.Store(true)
+		is(t, n.Transactions.EachOpen(true, 0, func(record.View) bool { return true }), messaging.ErrBusy)
+		is(t, n.Transactions.Decide(copied, true, nil), messaging.ErrBusy)
+		time.AfterFunc(queues.FetchWait/2, func() { b.away.Store(false) })
+		is(t, n.Transactions.Decide(copied, true, nil), nil)
+		n.delivers(0, "body")
+		equal(t, "the half messages", n.Span(record.HalfTopic, 0).End, 1)
 	})
 }

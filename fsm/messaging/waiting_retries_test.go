@@ -6,7 +6,9 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 )
@@ -64,5 +66,34 @@ func TestWaitingRetriesAreExactAtTheEdgesOfAPart(t *testing.T) {
 				t.Errorf("after %d deliveries, %d retries wait, want %d", delivered, got, all-delivered)
 			}
 		}
+	})
+}
+
+func TestDelayedMessagesInTheBucketAreNotPassedOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		b := n.useBucket()
+		b.away.Store(true)
+		n.change(command.TopicPut{Topic: messaging.NewTopic("%RETRY%g", 1)})
+		n.put("%RETRY%g", "DELAY=1", "delivered")
+		n.put("%RETRY%g", "DELAY=1", "a")
+		n.put("%RETRY%g", "DELAY=18", "b")
+		n.raft.Tables.AdvanceDelay(1, 1)
+		time.Sleep(2 * time.Second)
+		visits := func(goOn bool, want string, wantAll bool) {
+			t.Helper()
+			var bodies string
+			all := n.Retries.EachDelayed(func(v record.View) bool {
+				bodies += string(v.Body())
+				return goOn
+			})
+			equal(t, "the visited messages", bodies, want)
+			equal(t, "all are visited", all, wantAll)
+		}
+		visits(true, "", false)
+		b.away.Store(false)
+		visits(true, "ab", true)
+		visits(false, "a", false)
+		equal(t, "the waiting retries", n.Retries.Waiting()["g"], 2)
 	})
 }

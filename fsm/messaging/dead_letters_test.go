@@ -1,0 +1,59 @@
+package messaging_test
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/scripts/testkit"
+)
+
+// putDeadLetter stores a message, and makes it a dead letter of the group g.
+func (n *node) putDeadLetter(topic, props string) {
+	n.t.Helper()
+	back := messaging.SendBack{Group: "g", PhyOffset: n.put(topic, props, "dead").PhyOffset, DelayLevel: -1}
+	is(n.t, await(func(done func(error)) { n.Retries.SendBack(back, done) }), nil)
+	synctest.Wait()
+}
+
+// resend checks how many dead letters of the group g one call resends, and how many still wait.
+func (n *node) resend(sent int, waiting int64) error {
+	n.t.Helper()
+	r, err := n.DeadLetters.Resend(n.t.Context(), "g", 100, 100)
+	equal(n.t, "the resent dead letters", r.Sent, sent)
+	equal(n.t, "the waiting dead letters", n.DeadLetters.Of("g").Waiting().Count(), waiting)
+	return err
+}
+
+func TestADeadLetterWaitsWhileItsGroupHasNoRetryQueue(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n, g := popNode(t), command.DefaultGroup("g")
+		n.putDeadLetter("T", "")
+		g.RetryQueueNums = 0
+		n.change(command.GroupPut{Group: g})
+		says(t, n.resend(0, 1), "raftmq group set g --retry-queue-nums 1")
+		g.RetryQueueNums = 1
+		n.change(command.GroupPut{Group: g})
+		is(t, n.resend(1, 0), nil)
+		equal(t, "the retry", string(n.stored("%RETRY%g", 0, 0).Body), "dead")
+	})
+}
+
+func TestAResendStopsAtADeadLetterWithoutALiteTopic(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := liteNode(t)
+		for _, props := range []string{inLiteTopic + "a", "", inLiteTopic + "b"} {
+			n.putDeadLetter("P", props)
+		}
+		is(t, n.resend(1, 2), nil)
+		says(t, n.resend(0, 2), "dead letter 1 of g cannot be resent, because it names no lite topic")
+		_, err := n.DeadLetters.Settle(t.Context(), "g", command.Stretches{{From: 1, To: 2}}, true)
+		is(t, err, nil)
+		is(t, n.resend(1, 0), nil)
+		for offset, name := range map[int64]string{3: "a", 4: "b"} {
+			equal(t, "the lite topic", property(n.stored("P", 0, offset), record.PropertyLiteTopic), name)
+		}
+	})
+}
