@@ -41,3 +41,16 @@ func FuzzParseHandle(f *testing.F) {
 		}
 	})
 }
+
+func TestHandlesOfStreams(t *testing.T) {
+	const text = "1 5 6 998 0 b 0 7"
+	want := Handle{Ordered: true, Stream: 1, Offset: 7, PopTime: 5, Invisible: 6}
+	if got, err := ParseHandle(text); got != want || err != nil || want.Text("b") != text {
+		t.Errorf("%q is %+v, error %v, and is written as %q", text, got, err, want.Text("b"))
+	}
+	for _, text := range []string{"-1 5 6 998 0 b 0 7", "1 5 6 998 1 b 0 7", "1 5 6 998 0 b 1 7"} {
+		if got, err := ParseHandle(text); !errors.Is(err, ErrHandle) {
+			t.Errorf("%q is %+v, error %v", text, got, err)
+		}
+	}
+}
