@@ -1,6 +1,7 @@
 package rollback
 
 import (
+	"context"
 	"maps"
 	"testing"
 	"time"
@@ -105,5 +106,59 @@ func TestAConsumerWaitsUntilTheOffsetsOfBothRollbacksAreKnown(t *testing.T) {
 		w.expectRead(connect(""), 150, Undecided)
 		w.cfg.Log = w
 		w.expectRead(connect(""), 150, 100)
+	}
+}
+
+func (w *world) expectOffset(want int64) {
+	w.t.Helper()
+	if got, _ := w.tables.ConsumerOffset("g", "t", 0); got != want {
+		w.t.Errorf("the stored offset is %d, want %d", got, want)
+	}
+}
+
+// provedLate returns a world that started at offset 10, and that accepted a stale commit of 60 before the proof.
+func provedLate(t *testing.T) *world {
+	w := newWorld(t)
+	w.elect(true)
+	w.end = 100
+	w.tables.SetOffset(command.ConsumerOffset{Group: "g", Topic: "t", Offset: 60})
+	w.must(w.HistoryChecked(t.Context(), "p"))
+	return w
+}
+
+func TestASecondProofKeepsTheDoubtOfTheFirst(t *testing.T) {
+	w := provedLate(t)
+	w.elect(true)
+	w.end = 200
+	w.must(w.HistoryChecked(t.Context(), "q"))
+	w.expectRead(connect(""), 60, 10)
+	w.pass(time.Second)
+	w.expectOffset(10)
+}
+
+func TestOffsetsStayInDoubtUntilTheyAreLowered(t *testing.T) {
+	for name, hinder := range map[string]func(*world){
+		"the bucket is away": func(w *world) { w.cfg.Log = partlyFetched{w, 10} },
+		"commits are under way": func(w *world) {
+			w.cfg.AwaitCommits = func(context.Context) error { return context.DeadlineExceeded }
+		},
+		"the lower offsets are refused": func(w *world) {
+			w.cfg.Commit = func(ctx context.Context, changes ...command.Change) error {
+				if changes[0].Kind() == command.KindOffsetsCommit {
+					return context.DeadlineExceeded
+				}
+				return w.commit(ctx, changes...)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := provedLate(t)
+			hinder(w)
+			_ = w.record(t.Context()) // The next round repeats a failed one.
+			w.expectOffset(60)
+			w.elect(false)
+			w.pass(time.Second)
+			w.expectOffset(10)
+		})
 	}
 }
