@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 )
 
@@ -159,5 +160,70 @@ func (m *machine) changeFirst(text, with string) {
 	defer f.Close()
 	if _, err := f.WriteAt([]byte(with), int64(bytes.Index(content, []byte(text)))); err != nil {
 		m.t.Fatal(err)
+	}
+}
+
+// meddling calls before ahead of each proposal, which it counts from 1. An error is that proposal's outcome.
+type meddling struct {
+	fullDisk
+	proposals int
+	before    func(proposal int) error
+}
+
+func (d *meddling) Propose(p *command.Proposal) error {
+	d.proposals++
+	if err := d.before(d.proposals); err != nil {
+		p.Done(nil, 0, err)
+		return nil
+	}
+	return d.fullDisk.Propose(p)
+}
+
+func TestOnlyALostCopyStopsADeletion(t *testing.T) {
+	const copyOfHalf0 = 2 // The first proposal creates the topic.
+	m, lost := newMachine(t), errors.New("the leader has changed")
+	proposer := &meddling{fullDisk: fullDisk{m}, before: func(proposal int) error {
+		switch proposal - copyOfHalf0 {
+		case 1:
+			return m.end(1) // The producer's end overtakes the copy.
+		case 4:
+			return lost
+		}
+		return nil
+	}}
+	s := m.service(func(c *setup) { c.Proposer = proposer })
+	m.half(7, threeInASegment)
+	if safe, err := s.GiveUpBelow(t.Context(), 2*segment, 2*segment); safe != segment || !errors.Is(err, lost) {
+		t.Fatalf("the deletion may go up to %d, with the error %v, want one segment", safe, err)
+	}
+	m.wantGivenUp("0235")
+	if safe, err := s.GiveUpBelow(t.Context(), 2*segment, 2*segment); safe != 2*segment || err != nil {
+		t.Fatal(safe, err)
+	}
+	m.wantGivenUp("02354")
+	if got := s.Stats().GivenUp; got != 5 {
+		t.Errorf("%d transactions count as given up, want 5", got)
+	}
+}
+
+func TestAHalfMessageUnderRepairStopsADeletion(t *testing.T) {
+	m := machineAt(t, command.Newest, func(c *store.Config) {
+		c.Copies = func(context.Context) []store.Copy { return nil }
+	})
+	m.half(4, threeInASegment)
+	if err := m.store.FlushAll(); err != nil {
+		t.Fatal(err)
+	}
+	m.changeFirst("REAL_TOPIC\x01T", "REAL_TOPIC\x01U")
+	if m.store.DamageAt(0) == nil {
+		t.Fatal("the store has not found the damage")
+	}
+	s := m.service(func(c *setup) { c.Proposer = fullDisk{m} })
+	if safe, err := s.GiveUpBelow(t.Context(), segment, segment); safe != 0 || !errors.Is(err, errUnreadable) {
+		t.Fatalf("the deletion may go up to %d, with the error %v", safe, err)
+	}
+	m.wantGivenUp("12")
+	if first := m.tables.NextOpenHalf(0); first != 0 {
+		t.Errorf("the first open half message is %d, want the damaged one", first)
 	}
 }

@@ -57,13 +57,16 @@ func newMachine(t testing.TB) *machine {
 	return machineAt(t, command.Newest)
 }
 
-func machineAt(t testing.TB, level command.Level) *machine {
+func machineAt(t testing.TB, level command.Level, change ...func(*store.Config)) *machine {
 	t.Helper()
 	m := &machine{t: t, tables: metadata.New(), absent: map[int64]bool{}, now: time.UnixMilli(1_700_000_000_000)}
 	onFatal := func(err error) { t.Errorf("fatal: %v", err) }
 	var err error
 	m.dir = t.TempDir()
 	files := storetest.Complete(store.Config{Dir: m.dir, SegmentSize: segment, OnFatal: onFatal})
+	for _, f := range change {
+		f(&files)
+	}
 	m.store, err = store.Open(files)
 	if err != nil {
 		t.Fatal(err)
