@@ -121,3 +121,54 @@ func TestASearchByKeySaysHowFarBackItHasLooked(t *testing.T) {
 		}
 	}
 }
+
+// oldMessages treats all messages as old, and cannot find their offsets while it is away.
+type oldMessages struct {
+	*store.Store
+	away atomic.Bool
+}
+
+func (*oldMessages) Hot(int64) bool { return false }
+
+func (s *oldMessages) OffsetAtPosition(topic string, queueID int32, position int64) (int64, error) {
+	if s.away.Load() {
+		return 0, queues.ErrFetching
+	}
+	return s.Store.OffsetAtPosition(topic, queueID, position)
+}
+
+// nodeWithOldMessages has the group g, and one message in the first of the two queues of topic T.
+func nodeWithOldMessages(t *testing.T) (*node, *oldMessages) {
+	source := &oldMessages{}
+	n := newNode(t, func(o *nodeOptions) {
+		o.config = func(c *testConfig) { source.Store, c.Source = c.node.store, source }
+	})
+	must(n.svc.Commit(t.Context(), command.Raise{Level: command.LevelTier}))
+	must(n.tables.PutGroup(command.GroupPut{Group: command.DefaultGroup("g")}))
+	n.putTopic("T", 2)
+	want(t, n.dial().send("T", 0, "", []byte("x")), 0)
+	return n, source
+}
+
+// After any error response, a stock consumer would begin at the end of the queue.
+func TestAQueryForAStartGetsNoResponseWhileTheBucketIsAway(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n, source := nodeWithOldMessages(t)
+		c := n.consumer("a@1", "g", "T", nil)
+		began := command.OffsetsCommit{Offsets: []command.ConsumerOffset{{Group: "g", Topic: "T", QueueID: 1}}}
+		must(n.svc.Commit(t.Context(), began))
+		want(t, c.send("T", 0, "", []byte("x")), 0)
+		n.waitReadable("T", 0, 2)
+		source.away.Store(true)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		query := request(remoting.RequestQueryConsumerOffset, nil, "consumerGroup", "g", "topic", "T", "queueId", "0")
+		if resp, err := c.Invoke(ctx, query); err == nil {
+			t.Fatalf("the response is %+v", resp)
+		}
+		source.away.Store(false)
+		if got := want(t, c.queryOffset("g", "T", 0), 0).GetString("offset"); got != "1" {
+			t.Errorf("the consumer begins at %s, want 1", got)
+		}
+	})
+}
