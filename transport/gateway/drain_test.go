@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -56,5 +57,19 @@ func TestDrainLeavesNoRequestWithoutAResponse(t *testing.T) {
 		wire.Want(t, open(), remoting.ResponseSuccess)
 		<-stopped
 		s.wantStored(testTopic, "1")
+	})
+}
+
+func TestADrainingGatewayIsNotReady(t *testing.T) {
+	onSite(t, withIndex, func(t *testing.T, s *site) {
+		c := s.client()
+		must(s.gateway.Ready())
+		stopped := s.stop()
+		c.want(keyed("1"), remoting.ResponseSuccess)
+		if err := s.gateway.Ready(); !errors.Is(err, errStopping) {
+			t.Errorf("the gateway's readiness is %v", err)
+		}
+		must(c.Close())
+		<-stopped
 	})
 }
