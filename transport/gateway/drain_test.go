@@ -65,6 +65,7 @@ func TestADrainingGatewayIsNotReady(t *testing.T) {
 		c := s.client()
 		must(s.gateway.Ready())
 		stopped := s.stop()
+		time.Sleep(moment)
 		c.want(keyed("1"), remoting.ResponseSuccess)
 		if err := s.gateway.Ready(); !errors.Is(err, errStopping) {
 			t.Errorf("the gateway's readiness is %v", err)
