@@ -51,7 +51,8 @@ func TestKeepUnreadCountsFromItsFeatureLevelOn(t *testing.T) {
 		{command.Raise{Level: command.LevelTier}, true},
 		{attributesOf("T", "keep.unread=false"), false},
 	} {
-		if mustChange(t, tables, step.change); tables.KeepsUnread() != step.want {
+		mustChange(t, tables, step.change)
+		if tables.KeepsUnread() != step.want {
 			t.Errorf("after %+v, unread messages are kept: %t", step.change, !step.want)
 		}
 	}

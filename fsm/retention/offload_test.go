@@ -72,7 +72,8 @@ func TestFullFollowersMoveOneSegmentInARound(t *testing.T) {
 			f.low = changes[0].(command.LogTrim).MinOffset
 			return nil
 		}
-		if l.offloadDue(t.Context()); f.low != c.want*segment || l.Stalled() != nil {
+		l.offloadDue(t.Context())
+		if f.low != c.want*segment || l.Stalled() != nil {
 			t.Errorf("with %s, %d segments have moved, want %d: %+v", name, f.low/segment, c.want, l.Stalled())
 		}
 	}

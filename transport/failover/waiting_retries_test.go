@@ -64,7 +64,8 @@ func TestAnotherBrokerGroupIsAskedForItsRetriesInTheBackground(t *testing.T) {
 		query := func(want bool, requests int) {
 			t.Helper()
 			got := m.retriesWait("g", []string{ownGroup, "z"})
-			if synctest.Wait(); got != want || asked.Load() != int64(requests) {
+			synctest.Wait()
+			if got != want || asked.Load() != int64(requests) {
 				t.Fatalf("retries wait: %t after %d requests, want %t after %d", got, asked.Load(), want, requests)
 			}
 		}
