@@ -2,7 +2,7 @@ package messaging
 
 // A relayed commit is a one-way commit that this node cannot carry out, even if it leads. The commit belongs to another
 // broker group, or its user is not checked yet. This node cannot know whether a check will still ask for the outcome,
-// so the log names each relayed commit that has to wait.
+// so the log names each relayed commit that has to wait or is refused.
 
 // Relay has this node call a commit's Forward until the result is final. awaited names what the commit needs, and is
 // one of a few texts. Each text has its own list and limit, so a broker group that is down displaces no other
@@ -46,7 +46,7 @@ func (ts *Transactions) logRelayResult(awaited string, c *waitingCommit, err err
 	case Temporary(err) && !c.warned:
 		c.warned = true
 		ts.s.Logger.Warn("a commit waits in this node's memory", c.relayedFields(awaited)...)
-	case Temporary(err), !c.warned:
+	case Temporary(err), err == nil && !c.warned:
 	case err == nil:
 		ts.s.Logger.Info("a waiting commit is passed on", c.relayedFields(awaited)...)
 	default:

@@ -34,7 +34,8 @@ func TestTheLogNamesEachRelayedCommitThatWaitsAndItsResult(t *testing.T) {
 		down.Store(true)
 		stillDown.Store(true)
 		n := newNode(t, log.use)
-		n.Transactions.Relay("b", relayedCommit("quick", busyWhile(&up, errors.New("no such message"))))
+		n.Transactions.Relay("b", relayedCommit("quick", busyWhile(&up, nil)))
+		n.Transactions.Relay("b", relayedCommit("denied", busyWhile(&up, errors.New("access denied"))))
 		n.Transactions.Relay("b", relayedCommit("passed", busyWhile(&down, nil)))
 		n.Transactions.Relay("b", relayedCommit("refused", busyWhile(&down, errors.New("no such message"))))
 		n.Transactions.Relay("c", relayedCommit("dropped", busyWhile(&stillDown, nil)))
@@ -44,7 +45,7 @@ func TestTheLogNamesEachRelayedCommitThatWaitsAndItsResult(t *testing.T) {
 		n.Transactions.DrainCommits(t.Context())
 		n.Transactions.ReportWaitingCommits()
 		for text, count := range map[string]int{
-			"is passed on": 1, "is refused": 1, "a commit is dropped": 1,
+			"is passed on": 1, "is refused": 2, "a commit is dropped": 1, "unique-key=denied": 1,
 			"unique-key=quick": 0, "unique-key=passed": 2, "unique-key=refused": 2, "unique-key=dropped": 2,
 		} {
 			log.want(t, text, count)
