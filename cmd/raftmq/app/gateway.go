@@ -49,7 +49,7 @@ the cluster is down. Beside the port of --listen it opens the port 4 above, and 
 each further broker group.
 
 After the signal it serves its clients until they have left, but at most for --drain-time. A second
-signal stops it at once. SIGHUP, SIGUSR1 and SIGUSR2 are ignored.`,
+signal stops it within a second. SIGHUP, SIGUSR1 and SIGUSR2 are ignored.`,
 		Example: `  raftmq gateway --name-servers '10.0.0.1:9876;10.0.0.2:9876;10.0.0.3:9876'
   NAMESRV_ADDR=127.0.0.1:9876 java -jar application.jar
 
