@@ -98,7 +98,8 @@ fault_suites() {
   suite 3 prove scripts/chaos prove --in-short --bug change-body,lose-commit
   suite 2 untidy untidy_chaos
   suite 2 storm "${storm[@]}" "$(pick 250 10000)"
-  suite 2 storm-2 "${storm[@]}" "$(pick 200 10000)" --two-groups
+  # Four clusters with two broker groups have 28 nodes, which starve the process that serves their faulty disks.
+  suite 2 storm-2 "${storm[@]}" "$(pick 200 10000)" --two-groups --clusters 2
   suite 2 storm-secure "${storm[@]}" "$(pick 200 5000)" --secure --gateways
   suite 1 gateway-storm "${storm[@]}" "$(pick 100 2000)" --gateways
   suite 3 night cells night scripts/chaos-night --limit 2h --in-short --draw 3
