@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 )
@@ -43,8 +44,8 @@ func joinError(addr string, err error) error {
 	return fmt.Errorf("membership: join %s: %w", addr, err)
 }
 
-// KeepJoining retries Join in the background until it has met another node, and again whenever
-// it is alone. A later call replaces the addresses.
+// KeepJoining retries Join in the background until it has exchanged states with another node,
+// and again whenever it is alone. A later call replaces the addresses.
 func (m *Membership) KeepJoining(addrs []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -60,6 +61,7 @@ func (m *Membership) rejoin() {
 	shortest, longest := beat/5, 3*beat
 	pause := shortest
 	var notBefore time.Time
+	hasJoined := false
 	logged := time.Now().Add(quietStart - logAgain)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -75,14 +77,16 @@ func (m *Membership) rejoin() {
 			}
 		}
 		m.moveFormers()
-		addrs, need := m.joinTargets()
+		addrs, need := m.joinTargets(hasJoined)
 		if !need {
 			pause = shortest
 			m.tryFailed()
 			timer.Reset(jitter(10 * beat))
 			continue
 		}
-		_, err := m.Join(addrs)
+		answered, err := m.Join(addrs)
+		// The only response can be this node's own, if the list has its address under another name.
+		hasJoined = answered > 0 && len(m.table.peers(Alive)) > 0
 		if err != nil && time.Since(logged) > logAgain && m.ctx.Err() == nil {
 			logged = time.Now()
 			m.logger.Warn("cannot join yet, retrying", "addresses", addrs, "error", err)
@@ -94,8 +98,9 @@ func (m *Membership) rejoin() {
 	}
 }
 
-// joinTargets returns the addresses to join, and whether this node must join.
-func (m *Membership) joinTargets() (addrs []string, need bool) {
+// joinTargets returns the addresses to join, and whether this node must join. hasJoined says that its last
+// join has reached another node.
+func (m *Membership) joinTargets(hasJoined bool) (addrs []string, need bool) {
 	m.mu.Lock()
 	addrs, left := m.mu.joinAddrs, m.mu.left
 	m.mu.Unlock()
@@ -110,6 +115,13 @@ func (m *Membership) joinTargets() (addrs []string, need bool) {
 		// The members know this node's id at another address. They accept this address once they
 		// have found the other one dead.
 		return alive, true
+	}
+	if !hasJoined {
+		// A gossip packet has named a member, but that does not replace a join. After a restart, the members ignore this
+		// node's tags until it has received and refuted those of its former process.
+		targets := slices.Concat(addrs, alive)
+		slices.Sort(targets)
+		return slices.Compact(targets), true
 	}
 	return nil, false
 }

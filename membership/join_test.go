@@ -1,0 +1,50 @@
+package membership
+
+import (
+	"testing"
+	"time"
+
+	"raftmq/scripts/testkit"
+)
+
+// The members keep sending gossip to a node that restarts quickly, so a packet can arrive before its first join. The
+// test runs in simulated time, and ends before memberlist's first periodic exchange of states, which would hide a
+// missing join.
+func TestRestartedNodeJoinsAlthoughItHasHeardOfAMember(t *testing.T) {
+	t.Parallel()
+	for name, joinList := range map[string]func(member, self *Membership) []string{
+		"the join list names a member":    func(member, _ *Membership) []string { return []string{addr(member)} },
+		"the join list names only itself": func(_, self *Membership) []string { return []string{addr(self)} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
+				const gossipTime = 4 * beat
+				a, b, c := three(t)
+				time.Sleep(gossipTime)
+				address := addr(b)
+				if err := b.Close(); err != nil {
+					t.Fatal(err)
+				}
+				wiped := tags("n2")
+				wiped.Incarnation = "wiped"
+				b, _ = open(t, wiped, func(c *Config) { c.BindAddr = address })
+				if err := c.UpdateTags(func(tags *Tags) { tags.LeaderTerm = 2 }); err != nil {
+					t.Fatal(err)
+				}
+				wantView(t, b, "n2=alive n3=alive")
+
+				b.KeepJoining(joinList(a, b))
+				time.Sleep(gossipTime)
+
+				if got, want := view(b), "n1=alive n2=alive n3=alive"; got != want {
+					t.Errorf("the restarted node sees %s, want %s", got, want)
+				}
+				for _, m := range []*Membership{a, c} {
+					if got, _ := m.Member("n2"); got.Tags != wiped {
+						t.Errorf("%s has the tags %+v, want %+v", m.nodeID, got.Tags, wiped)
+					}
+				}
+			})
+		})
+	}
+}
