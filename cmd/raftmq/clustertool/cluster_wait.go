@@ -154,8 +154,9 @@ func nodeNotReady(leader, s *survey.Status, p api.PeerStatus) string {
 			api.FormatBytes(int64(survey.Behind(uint64(leader.LogMax), uint64(s.LogMax)))))
 	case p.Suffrage == "nonvoter" && !(p.NeverVotes && s.NeverVotes):
 		return "has no vote yet"
-	case s.Suffrage(s.NodeID) == "none":
-		// The node has lost its data, and the leader still lists its former incarnation under the same id.
+	case s.Suffrage(s.NodeID) != p.Suffrage:
+		// If the node has lost its data, the leader's response can still list its former incarnation under the same id.
+		// The node may have responded later than the leader, when it had already been added as a non-voter.
 		return "has no vote yet"
 	}
 	return ""

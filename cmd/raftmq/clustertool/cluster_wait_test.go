@@ -65,6 +65,9 @@ func TestNotReady(t *testing.T) {
 		{"the vote of a former incarnation", func(n []survey.Node) {
 			n[2].Status.Peers[0].Suffrage = "none"
 		}, nil, "n3 has no vote yet"},
+		{"the leader responded before it replaced the former incarnation", func(n []survey.Node) {
+			n[2].Status.Peers[0].Suffrage = "nonvoter"
+		}, nil, "n3 has no vote yet"},
 		{"sick", func(n []survey.Node) {
 			n[2].Status.DiskProblem = "fsync takes long"
 		}, nil, "n3 stands aside because of its disk"},
