@@ -12,11 +12,17 @@ import (
 // Join contacts addresses once and returns how many answered, not counting this node's own. It
 // returns an error only if none did. KeepJoining retries in the background.
 func (m *Membership) Join(addrs []string) (int, error) {
-	answered := 0
+	answered, _, err := m.join(addrs)
+	return answered, err
+}
+
+// join is Join, and also reports whether the gossip address of another living member has responded. A response at any
+// other address can be this node's own, because a host name in the list can stand for this node.
+func (m *Membership) join(addrs []string) (answered int, hasReachedMember bool, _ error) {
 	var errs []error
 	for _, a := range addrs {
 		if m.ctx.Err() != nil {
-			return answered, ErrClosed
+			return answered, hasReachedMember, ErrClosed
 		}
 		if m.own[a] {
 			continue
@@ -25,12 +31,14 @@ func (m *Membership) Join(addrs []string) (int, error) {
 		answered += n
 		if err != nil {
 			errs = append(errs, joinError(a, err))
+		} else if slices.Contains(m.table.peers(Alive), a) {
+			hasReachedMember = true
 		}
 	}
 	if answered > 0 {
-		return answered, nil
+		return answered, hasReachedMember, nil
 	}
-	return 0, errors.Join(errs...)
+	return 0, false, errors.Join(errs...)
 }
 
 // joinError restores the error of this package's delegate, which memberlist returns as text only. It searches for the
@@ -84,9 +92,8 @@ func (m *Membership) rejoin() {
 			timer.Reset(jitter(10 * beat))
 			continue
 		}
-		answered, err := m.Join(addrs)
-		// The only response can be this node's own, if the list has its address under another name.
-		hasJoined = answered > 0 && len(m.table.peers(Alive)) > 0
+		_, hasReachedMember, err := m.join(addrs)
+		hasJoined = hasReachedMember
 		if err != nil && time.Since(logged) > logAgain && m.ctx.Err() == nil {
 			logged = time.Now()
 			m.logger.Warn("cannot join yet, retrying", "addresses", addrs, "error", err)
@@ -117,8 +124,8 @@ func (m *Membership) joinTargets(hasJoined bool) (addrs []string, need bool) {
 		return alive, true
 	}
 	if !hasJoined {
-		// A gossip packet has named a member, but that does not replace a join. After a restart, the members ignore this
-		// node's tags until it has received and refuted those of its former process.
+		// A gossip packet has named a member, but that does not replace a join. After a restart, the members ignore
+		// this node's tags until it has received and refuted those of its former process.
 		targets := slices.Concat(addrs, alive)
 		slices.Sort(targets)
 		return slices.Compact(targets), true

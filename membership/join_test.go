@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -47,4 +48,18 @@ func TestRestartedNodeJoinsAlthoughItHasHeardOfAMember(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOwnResponseUnderAnotherNameIsNoJoin(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		a, b, _ := three(t)
+		alias := strings.Replace(addr(a), "127.0.0.1", "[::ffff:127.0.0.1]", 1)
+		for address, want := range map[string]bool{alias: false, addr(b): true} {
+			answered, hasReachedMember, err := a.join([]string{address})
+			if answered != 1 || hasReachedMember != want || err != nil {
+				t.Errorf("join(%s) = %d, %t, %v; want 1, %t, nil", address, answered, hasReachedMember, err, want)
+			}
+		}
+	})
 }
