@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -79,6 +80,8 @@ type received struct {
 	done       bool
 	// acknowledged says that another delivery of the same record was acknowledged.
 	acknowledged bool
+	// refused says that a commit of its offset was refused after a rollback.
+	refused bool
 }
 
 // start starts a consumer, and adds a topic to the group's subscriptions. It replaces the consumers of another client,
@@ -429,13 +432,21 @@ func (w *world) commitIn(c *consumer, on int) {
 		if stale && from.servedBy != svc {
 			w.requireRollback(c, q)
 			w.note("stale commit", c.group, q, offset)
+			for _, r := range from.pending[:n] {
+				r.refused = true
+			}
 			if _, has := w.cluster[on].node.Tables.ConsumerOffset(c.group, q.topic, q.id); !has {
 				offsets[q] = resume // The node keeps the place of the consumer group.
 			}
 			continue
 		}
 		offsets[q] = offset
-		finished, from.pending = append(finished, from.pending[:n]...), from.pending[n:]
+		for _, r := range from.pending[:n] {
+			if !w.hasMovedAfterRefusal(c.group, q, r) {
+				finished = append(finished, r)
+			}
+		}
+		from.pending = from.pending[n:]
 	}
 	w.must(on, func(b *brokerGroup) error { return b.commit(c.group, offsets) })
 	for _, r := range finished {
@@ -443,6 +454,16 @@ func (w *world) commitIn(c *consumer, on int) {
 			w.finish(c.group, r.id)
 		}
 	}
+}
+
+// hasMovedAfterRefusal reports whether the leader has moved a retry to another retry topic after it refused the commit
+// of that retry. The redelivery that the refusal causes then comes from the copy, which a later commit does not finish.
+func (w *world) hasMovedAfterRefusal(group string, q queue, r *received) bool {
+	if !r.refused || !strings.HasPrefix(q.topic, record.RetryPrefix) {
+		return false
+	}
+	stored, has := w.cluster[q.on].node.Tables.ConsumerOffset(group, q.topic, q.id)
+	return has && stored > r.stored.QueueOffset
 }
 
 // release takes the queues of some shares from a consumer, with the messages that it has pulled from them.
