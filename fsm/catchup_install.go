@@ -60,10 +60,23 @@ func (f *FSM) installStaged(st *store.Staging, seal store.Seal, h *head) error {
 	if err != nil {
 		return err
 	}
-	if err := st.CopyTo(from, h.Position.LogEnd, stoppableWriter{in, f.cfg.CatchUp.ctx}); err != nil {
+	if err := f.writeStaged(st, from, h.Position.LogEnd, stoppableWriter{in, f.cfg.CatchUp.ctx}); err != nil {
 		return errors.Join(err, in.Abort())
 	}
 	return in.Commit(h.Position)
+}
+
+// writeStaged gives the staged bytes [from, to) to an installation. They stay staged if the disk has room, because the
+// next start can then finish an interrupted installation without fetching them again.
+func (f *FSM) writeStaged(st *store.Staging, from, to int64, w io.Writer) error {
+	logBytes := to - from
+	// The consume queues and the key index of small messages can be about as large as their log.
+	if f.cfg.Store.HasRoomFor(2 * logBytes) {
+		return st.CopyTo(from, to, w)
+	}
+	f.cfg.Logger.Info("disk space is short, so the fetched log bytes are deleted while they are installed; "+
+		"after an interruption they are fetched again", "bytes", logBytes)
+	return st.MoveTo(from, to, w)
 }
 
 // stoppableWriter ends an installation, which may take minutes, when the node stops.

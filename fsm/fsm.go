@@ -49,6 +49,7 @@ type Store interface {
 	// LogSum is a CRC-32C over log bytes as they were applied.
 	LogSum(from, to int64) (uint32, error)
 	Install(from, to int64) (store.Installer, error)
+	HasRoomFor(bytes int64) bool
 }
 
 // Config of New.

@@ -61,6 +61,9 @@ func (s *Store) RaftDiskFull(space Space) bool {
 	return space.RaftLog.Total > 0 && space.RaftLog.Usable < s.cfg.RaftMinFreeBytes
 }
 
+// HasRoomFor reports whether the disk would not count as full with so many more bytes on it.
+func (s *Store) HasRoomFor(bytes int64) bool { return s.fullness(s.Space(), bytes) == "" }
+
 // MissingReserve returns how many bytes the store must reserve again before it accepts messages.
 func (s *Store) MissingReserve() int64 { return s.reserve.missing() }
 

@@ -368,6 +368,27 @@ func (s *Staging) Unseal() error {
 // CopyTo writes the staged bytes [from, to) to w, after they have passed their checksums again;
 // ErrStaging when they do not.
 func (s *Staging) CopyTo(from, to int64, w io.Writer) error {
+	return s.copyPieces(from, to, w, func(int64) error { return nil })
+}
+
+// MoveTo is CopyTo for a disk that has no room for a second copy: it removes each piece as soon as w has its bytes.
+// Nothing is staged afterwards, even after an error. The seal goes first, so what a crash leaves is never installed.
+func (s *Staging) MoveTo(from, to int64, w io.Writer) error {
+	if err := s.Unseal(); err != nil {
+		return err
+	}
+	err := s.closeHandle()
+	if err == nil {
+		err = s.copyPieces(from, to, w, func(first int64) error {
+			return s.fs.Remove(filepath.Join(s.dir, pieceName(first)))
+		})
+	}
+	return errors.Join(err, s.Clear())
+}
+
+// copyPieces writes the staged bytes [from, to) to w, and calls done with the first offset of each piece that it no
+// longer needs.
+func (s *Staging) copyPieces(from, to int64, w io.Writer, done func(first int64) error) error {
 	if from < s.from || to > s.to || !s.opened {
 		return fmt.Errorf("%w: [%d, %d), staged is [%d, %d)", ErrStaging, from, to, s.from, s.to)
 	}
@@ -376,11 +397,13 @@ func (s *Staging) CopyTo(from, to int64, w io.Writer) error {
 		if i+1 < len(s.pieces) {
 			end = s.pieces[i+1]
 		}
-		if end <= from || first >= to {
-			continue
+		if end > from && first < to {
+			if err := s.copyPiece(first, end, from, to, w); err != nil {
+				return err
+			}
 		}
-		if err := s.copyPiece(first, end, from, to, w); err != nil {
-			return err
+		if err := done(first); err != nil {
+			return fmt.Errorf("store: staging: %w", err)
 		}
 	}
 	return nil

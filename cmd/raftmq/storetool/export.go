@@ -325,3 +325,5 @@ func (s *shadowStore) LogSum(int64, int64) (uint32, error) { return 0, errShadow
 var errShadow = errors.New("only tables are read")
 
 func (s *shadowStore) Install(int64, int64) (store.Installer, error) { return nil, errShadow }
+
+func (s *shadowStore) HasRoomFor(int64) bool { return false }

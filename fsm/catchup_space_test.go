@@ -1,0 +1,73 @@
+package fsm
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// crowdedStore has no room for a second copy of the staged bytes.
+type crowdedStore struct{ Store }
+
+func (crowdedStore) HasRoomFor(int64) bool { return false }
+
+// After a crash, a snapshot is listed only if it can be restored. Otherwise the follower fetches its bytes again.
+func TestInstallationWithoutRoomAfterACrashAtEveryStep(t *testing.T) {
+	t.Parallel()
+	const pieceBytes = 120_000
+	logs, others := script(t, 9), script(t, 10)
+	for name, own := range map[string][]*raft.Log{
+		"empty":    nil,
+		"behind":   logs[:30],
+		"diverged": slices.Concat(logs[:10], others[10:25]),
+	} {
+		t.Run(name, func(t *testing.T) {
+			leader, _, _ := leaderWithSnapshot(t, logs[:40])
+			awaitCleaned(t, leader.store)
+			twin := openReplica(t, t.TempDir(), nil)
+			twin.fsm.ApplyBatch(logs)
+			want := closeAndRead(t, twin)
+
+			peers := map[string]*follower{"leader": leader}
+			f := openFollower(t, t.TempDir(), peers)
+			f.fsm.ApplyBatch(own)
+			_, ownEnd := f.store.LogRange()
+			crashes := &steps{t: t, from: f.dir, to: t.TempDir()}
+			f.catchUp.cfg.Piece = pieceBytes
+			f.staging.SetPieceSize(pieceBytes)
+			f.fsm.cfg.Store = steppedStore{crowdedStore{f.store}, crashes}
+			f.install(t, leader)
+			f.close()
+
+			fetchedAgain := 0
+			for _, crash := range crashes.images {
+				f := openFollower(t, crash.dir, peers)
+				list, err := f.snaps.List()
+				if err != nil {
+					t.Fatalf("%s: %v", crash.at, err)
+				}
+				if len(list) > 0 {
+					f.restore(t, list[0].ID)
+				} else {
+					if _, end := f.store.LogRange(); end != ownEnd && (end != 0 || name == "behind") {
+						t.Fatalf("%s: the log ends at %d, and it ended at %d before", crash.at, end, ownEnd)
+					}
+					fetchedAgain++
+					f.install(t, leader)
+				}
+				if staged := f.stagedFiles(t); len(staged) > 0 {
+					t.Errorf("%s: %v are still staged", crash.at, staged)
+				}
+				f.fsm.ApplyBatch(logs[40:])
+				if diff := difference(want, closeAndRead(t, f.replica)); diff != "" || f.fatal != nil {
+					t.Fatalf("%s: the follower differs: %s; %v", crash.at, diff, f.fatal)
+				}
+				f.close()
+			}
+			if fetchedAgain == 0 {
+				t.Error("the staged bytes were complete after every crash")
+			}
+		})
+	}
+}
