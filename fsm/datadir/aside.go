@@ -15,8 +15,8 @@ import (
 )
 
 // A node whose data is damaged or differs from the majority's moves it to aside/TIME-INCARNATION/ and starts with a new
-// incarnation. Nothing is deleted, because an operator may want to examine it. The plan is written down first, so that
-// the next start finishes it after a crash and never opens half of a folder.
+// incarnation. Its own data is not deleted, because an operator may want to examine it. The plan is written down first,
+// so that the next start finishes it after a crash and never opens half of a folder.
 
 const (
 	asideDir    = "aside"
@@ -103,6 +103,10 @@ func (d Dir) finishAside(raftDir string) error {
 		if err := os.Rename(d.join(part), filepath.Join(to, part)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
+	}
+	// Staged bytes are only a copy of a leader's bytes, and the new member needs their space to fetch them again.
+	if err := os.RemoveAll(Dir(to).Staging()); err != nil {
+		return err
 	}
 	if _, err := os.Lstat(filepath.Join(to, identityFile)); errors.Is(err, fs.ErrNotExist) {
 		old, err := setLogAside(raftDir, plan.Folder, present)

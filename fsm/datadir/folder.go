@@ -29,8 +29,9 @@ import (
 const (
 	storePart = "store"
 	raftPart  = "raft"
-	// snapshotsPart is inside raftPart.
+	// snapshotsPart and stagingPart are inside raftPart.
 	snapshotsPart = "snapshots"
+	stagingPart   = "staging"
 )
 
 // Dir is the path of a data folder.
@@ -121,6 +122,9 @@ func (f *Folder) Change(apply func(*Identity)) error {
 	f.id = next
 	return nil
 }
+
+// Staging is the folder for the log bytes that the node fetches while it catches up.
+func (d Dir) Staging() string { return d.join(raftPart, stagingPart) }
 
 // OpenSnapshots opens Raft's snapshots, of which the newest two are kept.
 func (d Dir) OpenSnapshots(logger hclog.Logger) (raft.SnapshotStore, error) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"raftmq/cmd/raftmq/config"
@@ -30,7 +29,7 @@ func (r *Replica) openParts(maxConns int) (err error) {
 		return err
 	}
 	r.opened = append(r.opened, r.ports.closeListeners, r.calls.conns.Close)
-	staging, err := store.OpenStaging(mappedfile.OS{}, filepath.Join(r.folder.Raft(), "staging"))
+	staging, err := store.OpenStaging(mappedfile.OS{}, r.folder.Staging())
 	if err != nil {
 		return err
 	}
