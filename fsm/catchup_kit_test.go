@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/store"
+	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -30,7 +31,7 @@ type follower struct {
 func openFollower(t *testing.T, dir string, peers map[string]*follower) *follower {
 	t.Helper()
 	f := &follower{replica: openReplica(t, filepath.Join(dir, "store"), nil), dir: dir, sources: map[string]*source{}}
-	files, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, hclog.NewNullLogger())
+	files, err := raftlog.OpenSnapshotFiles(dir, 2, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -69,5 +70,39 @@ func TestInstallationWithoutRoomAfterACrashAtEveryStep(t *testing.T) {
 				t.Error("the staged bytes were complete after every crash")
 			}
 		})
+	}
+}
+
+// The Raft log continues from the follower's own snapshot, and only two snapshots are kept.
+func TestInterruptedInstallationsDoNotDisplaceTheOwnSnapshot(t *testing.T) {
+	logs := script(t, 9)
+	leader, meta, snapshot := leaderWithSnapshot(t, logs[:40])
+	f := openFollower(t, t.TempDir(), map[string]*follower{"leader": leader})
+	f.fsm.ApplyBatch(logs[:30])
+	own := logs[29].Index
+	f.snapshot(t, own)
+	for range 3 {
+		f.receive(t, "leader", snapshot)
+		id, err := f.take(t, meta, snapshot)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, stored, err := f.snaps.Open(id)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.fsm.cfg.Store = crowdedStore{f.store}
+		f.catchUp.cancel() // The node is stopping.
+		if err := f.fsm.Restore(stored); !errors.Is(err, ErrCatchUpClosed) {
+			t.Fatalf("the installation was not interrupted: %v", err)
+		}
+		f.close()
+
+		f = openFollower(t, f.dir, map[string]*follower{"leader": leader})
+		usable, _ := f.newest(t)
+		if usable.Index != own {
+			t.Fatalf("the newest usable snapshot is at entry %d, want %d", usable.Index, own)
+		}
+		f.restore(t, usable.ID)
 	}
 }

@@ -74,6 +74,30 @@ func (s *SnapshotStore) hasLog(h *head) bool {
 	return ok && seal.RaftIndex == h.Applied && seal.To == h.Position.LogEnd && (seal.Replaces || seal.From <= end)
 }
 
+// removeUninstalled removes the snapshots of interrupted installations that a new snapshot supersedes. The file store
+// keeps only the newest snapshots, so they would displace the snapshot from which the Raft log continues.
+func (s *SnapshotStore) removeUninstalled(next *head) error {
+	files, canRemove := s.inner.(interface{ Remove(id string) error })
+	_, end := s.store.LogRange()
+	if !canRemove || next.Position.LogEnd <= end {
+		return nil
+	}
+	all, err := s.inner.List()
+	if err != nil {
+		return err
+	}
+	for _, meta := range all {
+		h, err := s.readHead(meta.ID)
+		if err != nil || h.Position.LogEnd <= end {
+			continue
+		}
+		if err := files.Remove(meta.ID); err != nil {
+			return fmt.Errorf("fsm: remove the snapshot of an interrupted installation: %w", err)
+		}
+	}
+	return nil
+}
+
 func (s *SnapshotStore) readHead(id string) (*head, error) {
 	_, r, err := s.inner.Open(id)
 	if err != nil {
@@ -130,6 +154,9 @@ func (s *sink) Close() error {
 	default:
 		// Flush-Before-Truncate: a leader's snapshot also stands for the entries that this node has applied by itself.
 		err = s.owner.store.FlushLog()
+	}
+	if err == nil {
+		err = s.owner.removeUninstalled(h)
 	}
 	if err != nil {
 		return errors.Join(err, s.SnapshotSink.Cancel())

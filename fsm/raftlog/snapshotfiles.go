@@ -3,6 +3,7 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/go-hclog"
@@ -38,6 +39,15 @@ func (s *snapshotFiles) Create(
 		return nil, err
 	}
 	return &fileSink{inner, s.dir}, nil
+}
+
+// Remove deletes a snapshot. What a crash leaves of it has the name of an unfinished snapshot, which Raft ignores.
+func (s *snapshotFiles) Remove(id string) error {
+	path := filepath.Join(s.dir, id)
+	if err := os.Rename(path, path+".tmp"); err != nil {
+		return err
+	}
+	return os.RemoveAll(path + ".tmp")
 }
 
 type fileSink struct {
