@@ -188,6 +188,13 @@ func (c *CatchUp) transferFor(leader string, h *head) (t *transfer, wait <-chan 
 	return t, nil, nil
 }
 
+// hasTransfer reports whether a leader has sent a snapshot since the start or since the end of the last installation.
+func (c *CatchUp) hasTransfer() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.transfer != nil
+}
+
 // beginInstall gives the staged bytes to the FSM until end is called.
 func (c *CatchUp) beginInstall() (end func()) {
 	c.mu.Lock()

@@ -60,23 +60,32 @@ func (f *FSM) installStaged(st *store.Staging, seal store.Seal, h *head) error {
 	if err != nil {
 		return err
 	}
-	if err := f.writeStaged(st, from, h.Position.LogEnd, stoppableWriter{in, f.cfg.CatchUp.ctx}); err != nil {
+	if err := f.writeStaged(st, seal, from, stoppableWriter{in, f.cfg.CatchUp.ctx}); err != nil {
 		return errors.Join(err, in.Abort())
 	}
 	return in.Commit(h.Position)
 }
 
-// writeStaged gives the staged bytes [from, to) to an installation. They stay staged if the disk has room, because the
-// next start can then finish an interrupted installation without fetching them again.
-func (f *FSM) writeStaged(st *store.Staging, from, to int64, w io.Writer) error {
-	logBytes := to - from
+// writeStaged gives the sealed bytes from an offset on to an installation. They stay staged if the disk has room,
+// because the next start can then finish an interrupted installation without fetching them again.
+func (f *FSM) writeStaged(st *store.Staging, seal store.Seal, from int64, w io.Writer) error {
+	logBytes := seal.To - from
 	// The consume queues and the key index of small messages can be about as large as their log.
-	if f.cfg.Store.HasRoomFor(2 * logBytes) {
-		return st.CopyTo(from, to, w)
+	if f.cfg.Store.HasRoomFor(2*logBytes) || f.dependsOnStaged(seal) {
+		return st.CopyTo(from, seal.To, w)
 	}
 	f.cfg.Logger.Info("disk space is short, so the fetched log bytes are deleted while they are installed; "+
 		"after an interruption they are fetched again", "bytes", logBytes)
-	return st.MoveTo(from, to, w)
+	return st.MoveTo(from, seal.To, w)
+}
+
+// dependsOnStaged reports whether this node has given up its former state for the staged bytes. Without those bytes, it
+// could not take part in an election after a crash.
+func (f *FSM) dependsOnStaged(seal store.Seal) bool {
+	hasEmptiedItsLog := seal.Replaces && f.applied.Load() > 0
+	// A node that starts with a leader's snapshot drops its Raft log before the installation.
+	isStarting := !f.cfg.CatchUp.hasTransfer()
+	return hasEmptiedItsLog || isStarting
 }
 
 // stoppableWriter ends an installation, which may take minutes, when the node stops.

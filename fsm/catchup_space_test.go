@@ -13,7 +13,8 @@ type crowdedStore struct{ Store }
 
 func (crowdedStore) HasRoomFor(int64) bool { return false }
 
-// After a crash, a snapshot is listed only if it can be restored. Otherwise the follower fetches its bytes again.
+// After a crash, a snapshot is listed only if it can be restored. Otherwise the follower still has its former log, and
+// fetches the bytes again.
 func TestInstallationWithoutRoomAfterACrashAtEveryStep(t *testing.T) {
 	t.Parallel()
 	const pieceBytes = 120_000
@@ -51,7 +52,7 @@ func TestInstallationWithoutRoomAfterACrashAtEveryStep(t *testing.T) {
 				if len(list) > 0 {
 					f.restore(t, list[0].ID)
 				} else {
-					if _, end := f.store.LogRange(); end != ownEnd && (end != 0 || name == "behind") {
+					if _, end := f.store.LogRange(); end != ownEnd {
 						t.Fatalf("%s: the log ends at %d, and it ended at %d before", crash.at, end, ownEnd)
 					}
 					fetchedAgain++
@@ -66,8 +67,8 @@ func TestInstallationWithoutRoomAfterACrashAtEveryStep(t *testing.T) {
 				}
 				f.close()
 			}
-			if fetchedAgain == 0 {
-				t.Error("the staged bytes were complete after every crash")
+			if mayMove := name != "diverged"; (fetchedAgain > 0) != mayMove {
+				t.Errorf("the bytes were fetched again after %d of %d crashes", fetchedAgain, len(crashes.images))
 			}
 		})
 	}
@@ -87,16 +88,7 @@ func TestInterruptedInstallationsDoNotDisplaceTheOwnSnapshot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, stored, err := f.snaps.Open(id)
-		if err != nil {
-			t.Fatal(err)
-		}
-		f.fsm.cfg.Store = crowdedStore{f.store}
-		f.catchUp.cancel() // The node is stopping.
-		if err := f.fsm.Restore(stored); !errors.Is(err, ErrCatchUpClosed) {
-			t.Fatalf("the installation was not interrupted: %v", err)
-		}
-		f.close()
+		f.stopWhileInstallingWithoutRoom(t, id)
 
 		f = openFollower(t, f.dir, map[string]*follower{"leader": leader})
 		usable, _ := f.newest(t)
@@ -105,4 +97,39 @@ func TestInterruptedInstallationsDoNotDisplaceTheOwnSnapshot(t *testing.T) {
 		}
 		f.restore(t, usable.ID)
 	}
+}
+
+// A node that starts with a leader's snapshot has already dropped its Raft log, so it depends on the staged bytes.
+func TestAnInstallationAtTheStartKeepsTheStagedBytes(t *testing.T) {
+	logs := script(t, 9)
+	leader, meta, snapshot := leaderWithSnapshot(t, logs[:40])
+	f := openFollower(t, t.TempDir(), map[string]*follower{"leader": leader})
+	f.fsm.ApplyBatch(logs[:30])
+	f.receive(t, "leader", snapshot)
+	id, err := f.take(t, meta, snapshot)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.close()
+	openFollower(t, f.dir, nil).stopWhileInstallingWithoutRoom(t, id)
+
+	f = openFollower(t, f.dir, nil)
+	f.restore(t, id)
+	if got, want := f.store.Position().LogEnd, leader.store.Position().LogEnd; got != want {
+		t.Errorf("the log ends at %d, and the leader's log at %d", got, want)
+	}
+}
+
+func (f *follower) stopWhileInstallingWithoutRoom(t *testing.T, snapshotID string) {
+	t.Helper()
+	_, stored, err := f.snaps.Open(snapshotID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.fsm.cfg.Store = crowdedStore{f.store}
+	f.catchUp.cancel()
+	if err := f.fsm.Restore(stored); !errors.Is(err, ErrCatchUpClosed) {
+		t.Fatalf("the installation was not interrupted: %v", err)
+	}
+	f.close()
 }
