@@ -52,7 +52,7 @@ func (g *voteGuard) preVote(req raft.RequestPreVoteRequest, ask func(any) raft.R
 	return ask(&req)
 }
 
-// standIn returns the id of any voter for a candidate that this node knows as a non-voter and whose
+// standIn returns the id of any voter for a candidate that this node does not know as a voter and whose
 // log is newer than its own, and the candidate's id otherwise. Such a candidate may have got its
 // vote by an entry that this node lacks. Raft would refuse it, and it refuses this node for its
 // shorter log: a majority would be up and elect no leader. Raft uses the id for this check alone.
@@ -62,14 +62,16 @@ func (n *Node) standIn(candidate []byte, lastIndex, lastTerm uint64) []byte {
 		return candidate
 	}
 	servers := r.GetConfiguration().Configuration().Servers
-	if !slices.ContainsFunc(servers, func(s raft.Server) bool {
-		return s.ID == raft.ServerID(candidate) && s.Suffrage != raft.Voter
-	}) {
+	isVoter := slices.ContainsFunc(servers, func(s raft.Server) bool {
+		return s.ID == raft.ServerID(candidate) && s.Suffrage == raft.Voter
+	})
+	if isVoter {
 		return candidate
 	}
-	// Raft itself refuses a log that is older.
-	var last raft.Log
-	if own := r.LastIndex(); own == lastIndex && (n.logs.GetLog(own, &last) != nil || last.Term == lastTerm) {
+	// Raft would refuse an older log too, but a removed member would have raised the term by then.
+	ownIndex := r.LastIndex()
+	ownTerm, err := n.termOfLast(ownIndex)
+	if err != nil || lastTerm < ownTerm || lastTerm == ownTerm && lastIndex <= ownIndex {
 		return candidate
 	}
 	for _, s := range servers {
@@ -78,4 +80,14 @@ func (n *Node) standIn(candidate []byte, lastIndex, lastTerm uint64) []byte {
 		}
 	}
 	return candidate
+}
+
+// termOfLast returns the term of this node's last entry, which is in its log or ends its newest snapshot.
+func (n *Node) termOfLast(index uint64) (uint64, error) {
+	var last raft.Log
+	if n.logs.GetLog(index, &last) == nil {
+		return last.Term, nil
+	}
+	snapshot, err := n.logs.NewestSnapshot()
+	return snapshot.Term, err
 }
