@@ -200,6 +200,17 @@ func (f *follower) take(t *testing.T, meta *raft.SnapshotMeta, snapshot []byte) 
 	return s.ID(), s.Close()
 }
 
+// receiveAndTake fetches the log bytes of a snapshot from the node "leader", and stores that snapshot.
+func (f *follower) receiveAndTake(t *testing.T, meta *raft.SnapshotMeta, snapshot []byte) (id string) {
+	t.Helper()
+	f.receive(t, "leader", snapshot)
+	id, err := f.take(t, meta, snapshot)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return id
+}
+
 func (f *follower) restore(t *testing.T, id string) {
 	t.Helper()
 	_, r, err := f.snaps.Open(id)
@@ -215,11 +226,7 @@ func (f *follower) restore(t *testing.T, id string) {
 func (f *follower) install(t *testing.T, leader *follower) {
 	t.Helper()
 	meta, snapshot := leader.newest(t)
-	f.receive(t, "leader", snapshot)
-	id, err := f.take(t, meta, snapshot)
-	if err != nil {
-		t.Fatal(err)
-	}
+	id := f.receiveAndTake(t, meta, snapshot)
 	f.restore(t, id)
 }
 

@@ -37,11 +37,7 @@ func TestBytesThatOvertakeTheStagedOnesAreDurableAfterRestore(t *testing.T) {
 	for _, applied := range []int{35, 40} {
 		f := openFollower(t, t.TempDir(), map[string]*follower{"leader": leader})
 		f.fsm.ApplyBatch(logs[:30])
-		f.receive(t, "leader", snapshot)
-		id, err := f.take(t, meta, snapshot)
-		if err != nil {
-			t.Fatal(err)
-		}
+		id := f.receiveAndTake(t, meta, snapshot)
 		f.fsm.ApplyBatch(logs[30:applied])
 		f.restore(t, id)
 		if got, want := f.store.Stats().FlushedTo, leader.store.Position().LogEnd; got != want {

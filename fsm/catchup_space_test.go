@@ -83,11 +83,7 @@ func TestInterruptedInstallationsDoNotDisplaceTheOwnSnapshot(t *testing.T) {
 	own := logs[29].Index
 	f.snapshot(t, own)
 	for range 3 {
-		f.receive(t, "leader", snapshot)
-		id, err := f.take(t, meta, snapshot)
-		if err != nil {
-			t.Fatal(err)
-		}
+		id := f.receiveAndTake(t, meta, snapshot)
 		f.stopWhileInstallingWithoutRoom(t, id)
 
 		f = openFollower(t, f.dir, map[string]*follower{"leader": leader})
@@ -105,11 +101,7 @@ func TestAnInstallationAtTheStartKeepsTheStagedBytes(t *testing.T) {
 	leader, meta, snapshot := leaderWithSnapshot(t, logs[:40])
 	f := openFollower(t, t.TempDir(), map[string]*follower{"leader": leader})
 	f.fsm.ApplyBatch(logs[:30])
-	f.receive(t, "leader", snapshot)
-	id, err := f.take(t, meta, snapshot)
-	if err != nil {
-		t.Fatal(err)
-	}
+	id := f.receiveAndTake(t, meta, snapshot)
 	f.close()
 	openFollower(t, f.dir, nil).stopWhileInstallingWithoutRoom(t, id)
 
