@@ -8,15 +8,15 @@ ci_minutes=18
 # both cores, have a stage of their own.
 release() {
   export TEST_LAYER=long
-  stage package_suites
-  stage stutter_suites
-  meanwhile fuzz_suites
-  meanwhile model_suites
-  stage fault_suites
-  stage java_suites sdk_suites
-  stage installation_suites
+  stage stutter_suites package_suites
   stage gap_suites
   stage backup_suites
+  stage capacity_suites
+  meanwhile fuzz_suites
+  meanwhile model_suites
+  stage end_to_end_suites chaos_suites
+  stage storm_suites
+  stage java_suites sdk_suites
   stage moving_suites delivery_suites operator_suites application_suites
 }
 
@@ -71,7 +71,8 @@ stutter_suites() {
 }
 
 package_suites() {
-  suite 2 plain in_layer "$(pick quick long)" go_test ./...
+  # In the short form, the step stutter runs the same tests without the race detector.
+  [ "$form" != full ] || suite 2 plain in_layer long go_test ./...
   suite 4 race+ in_layer "$(pick quick long)" "$(pick test_rest_raced test_all_raced)" --in-short -short
 }
 
@@ -91,22 +92,29 @@ model_suites() {
   suite 2 simulation+ scripts/simulate --leader-changes "$(pick 10000 200000)"
 }
 
-fault_suites() {
-  local storm=(scripts/chaos storm --features --leader-changes)
+end_to_end_suites() {
   suite 16 e2e jepsen_test -timeout 90m -run . -skip '^TestTieredConsumers$' ./e2e # These include all upgrades.
   suite 2 e2e+ scripts/e2e --extended --in-short '^TestRollingRestart$'
+}
+
+# These have a light load and a fixed duration.
+chaos_suites() {
   suite 3 prove scripts/chaos prove --in-short --bug change-body,lose-commit
   suite 2 untidy untidy_chaos
+  suite 3 night cells night scripts/chaos-night --limit 2h --in-short --draw 3
+  suite 2 night-2 cells night-2 scripts/chaos-night --limit 1h --two-groups --in-short --draw 2
+  suite 2 gateway-chaos gateway_chaos
+  suite 6 age scripts/chaos age --time "$(pick 5m 90m)"
+}
+
+storm_suites() {
+  local storm=(scripts/chaos storm --features --leader-changes)
   suite 2 storm "${storm[@]}" "$(pick 250 10000)"
   # Four clusters with two broker groups have 28 nodes, which starve the process that serves their faulty disks.
   suite 2 storm-2 "${storm[@]}" "$(pick 200 10000)" --two-groups --clusters 2
   suite 2 storm-secure "${storm[@]}" "$(pick 200 5000)" --secure --gateways
   suite 1 gateway-storm "${storm[@]}" "$(pick 100 2000)" --gateways
-  suite 3 night cells night scripts/chaos-night --limit 2h --in-short --draw 3
-  suite 2 night-2 cells night-2 scripts/chaos-night --limit 1h --two-groups --in-short --draw 2
-  suite 2 gateway-chaos gateway_chaos
   suite 2 gateway-failover scripts/bench gateway failover --in-short --changes 12
-  suite 6 age scripts/chaos age --time "$(pick 5m 90m)"
 }
 
 # These use the machine's network, one after the other.
@@ -119,6 +127,7 @@ java_suites() {
   suite 3 java-polling scripts/test-java --polling --part calm --part moves --in-short --version 5.3.3 --routes standby
   suite 2 gateway-java scripts/test-java --gateway --in-short --version 4.9.4 --part moves
   suite 2 gateway-java-spread scripts/test-java --gateway --tls --topics spread --version 5.3.3 --in-short --part calm
+  installation_suites
 }
 
 # The SDKs have a network namespace, and the other suites have ports of their own.
@@ -133,9 +142,12 @@ sdk_suites() {
   suite 1 moving-fakes scripts/test-moving fakes # It also fetches the jars that the lanes of the last stage share.
 }
 
-installation_suites() {
+capacity_suites() {
   suite 2 memory process_test TestLargeSendsUnderMemoryCap -every-round
   suite 1 site process_test TestDistantSite -site-round-trip 50ms --in-short -site-rounds 1
+}
+
+installation_suites() {
   suite 2 helm scripts/test-helm --in-short values security
   suite 3 release scripts/test-release --in-short source deb
 }
@@ -153,6 +165,8 @@ backup_suites() {
 # The following suites mostly wait for clocks. They have network namespaces or ports of their own.
 moving_suites() {
   suite 17 moving scripts/test-moving --in-short names guide
+  suite 2 tiered scripts/test-backups tiered
+  suite 2 tiered-consumers jepsen_test -run '^TestTieredConsumers$' ./e2e
 }
 
 delivery_suites() {
@@ -172,7 +186,5 @@ application_suites() {
   suite 1 autoscaling process_test TestAutoscalingByPrometheus -frameworks
   suite 4 frameworks process_test TestFrameworks -frameworks -timeout 20m
   suite 4 gateway-pairs scripts/bench gateway pairs
-  suite 2 tiered scripts/test-backups tiered
-  suite 2 tiered-consumers jepsen_test -run '^TestTieredConsumers$' ./e2e
   suite 1 programs-lite scripts/programs --lite --programs "$(pick 500 10000)"
 }
