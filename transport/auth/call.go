@@ -111,7 +111,8 @@ func (c *Calls) Begin(name string, credential *Credential) (*Call, error) {
 		return nil, transport.ErrConnClosed
 	}
 	call := &Call{access: c.access, name: name, accessKey: credential.AccessKey}
-	q := Question{access: c.access, from: s.from, Refusal: credential.outdated(c.access.cfg.Now())}
+	q := c.access.newQuestion(s.from)
+	q.Refusal = credential.outdated(c.access.cfg.Now())
 	if q.Refusal == "" || credential.AccessKey == "" {
 		q = s.Authenticate([]byte(credential.AccessKey), credential.signedWith)
 	}
@@ -209,7 +210,7 @@ func (c *Call) decide(q *Question) error {
 	switch {
 	case q.Refusal == "":
 		return nil
-	case a.MayBeOutdated(c.accessKey):
+	case q.MayBeOutdated(c.accessKey):
 		return ErrCatchingUp
 	case a.Refuse(q, c.name, a.Enforces()):
 		return &Refusal{q.Refusal}

@@ -35,8 +35,9 @@ func (a *Access) HasUsers() bool { return a != nil && a.cfg.Key != nil }
 // SignIn checks a user's secret key and returns a pass for Visit, or a Refusal or ErrCatchingUp. All nodes accept the
 // pass. It ends after PassLife, or earlier with the user or that secret key. The caller must observe Delay.
 func (a *Access) SignIn(name, secret string, from netip.Addr) (pass string, err error) {
-	if _, err := a.visitor(name, fingerprint(secret), from); err != nil {
-		a.noteWrongSecret([]byte(name), from)
+	q := a.newQuestion(from)
+	if _, err := a.visitor(&q, name, fingerprint(secret)); err != nil {
+		a.noteWrongSecret(&q, []byte(name))
 		return "", err
 	}
 	end := a.cfg.Now().Add(PassLife).Unix()
@@ -62,11 +63,12 @@ func (a *Access) Visit(pass string, from netip.Addr) (*Visitor, error) {
 	if end, _ := strconv.ParseInt(endText, 10, 64); err != nil || a.cfg.Now().Unix() >= end {
 		return nil, &Refusal{phrase.AccessDenied + "the sign-in has ended; sign in again"}
 	}
-	return a.visitor(string(name), print, from)
+	q := a.newQuestion(from)
+	return a.visitor(&q, string(name), print)
 }
 
 // visitor returns a user if one of his secrets has a fingerprint.
-func (a *Access) visitor(name, print string, from netip.Addr) (*Visitor, error) {
+func (a *Access) visitor(q *Question, name, print string) (*Visitor, error) {
 	version := a.cfg.Tables.UsersVersion()
 	u, ok := a.user([]byte(name))
 	if !ok || u.node {
@@ -76,19 +78,18 @@ func (a *Access) visitor(name, print string, from netip.Addr) (*Visitor, error) 
 	at := slices.IndexFunc(secrets, func(secret string) bool {
 		return secret != "" && subtle.ConstantTimeCompare([]byte(fingerprint(secret)), []byte(print)) == 1
 	})
-	q := Question{access: a, from: from}
 	switch {
 	case at < 0 || u == a.nobody:
 		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"there is no user %s with this secret key", api.Shown([]byte(name)))
 	case u.disabled:
 		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"user %s is disabled", name)
 	default:
-		return &Visitor{a, &Signer{user: u, version: version, secret: secrets[at], from: from}}, nil
+		return &Visitor{a, &Signer{user: u, version: version, secret: secrets[at], from: q.from}}, nil
 	}
-	if a.cfg.CaughtUp != nil && !a.cfg.CaughtUp() {
+	if q.catchingUp {
 		return nil, ErrCatchingUp
 	}
-	a.Refuse(&q, "console", true)
+	a.Refuse(q, "console", true)
 	return nil, &Refusal{q.Refusal}
 }
 

@@ -21,6 +21,20 @@ type Question struct {
 	access *Access
 	user   *user // nil if it is not known who has signed
 	from   netip.Addr
+	// catchingUp is whether the node had yet to catch up when the question began.
+	catchingUp bool
+}
+
+// newQuestion begins the question of a request. It must be called before the tables are read for that request, because
+// the node may catch up between reading them and refusing the request.
+func (a *Access) newQuestion(from netip.Addr) Question {
+	return Question{access: a, from: from, catchingUp: a.cfg.CaughtUp != nil && !a.cfg.CaughtUp()}
+}
+
+// MayBeOutdated reports whether the refusal of a request with an access key may be due to changes that this node had
+// not applied yet. It serves what its tables permit, but cannot know that anything is forbidden (Never-Guess).
+func (q *Question) MayBeOutdated(accessKey string) bool {
+	return q.catchingUp && q.access.Enforces() && accessKey != "" && accessKey != NodeUser
 }
 
 // User returns the name of the user, or "" if it is not known.

@@ -79,8 +79,9 @@ const remarkUnsigned = phrase.AccessDenied +
 // request is signed with a secret. If the user is not known or may not sign in, the question is refused already.
 func (s *Session) Authenticate(name []byte, signedWith func(secret string) bool) Question {
 	a := s.access
-	q := Question{access: a, from: s.from, Refusal: remarkUnsigned}
+	q := a.newQuestion(s.from)
 	if len(name) == 0 {
+		q.Refusal = remarkUnsigned
 		return q
 	}
 	if version := a.cfg.Tables.UsersVersion(); s.user == nil || s.version != version || s.user.name != string(name) {
@@ -100,7 +101,7 @@ func (s *Session) Authenticate(name []byte, signedWith func(secret string) bool)
 	i := slices.IndexFunc(secrets, func(secret string) bool { return secret != "" && signedWith(secret) })
 	if i < 0 || s.user == a.nobody {
 		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"there is no user %s with this secret key", api.Shown(name))
-		a.noteWrongSecret(name, s.from)
+		a.noteWrongSecret(&q, name)
 	} else if q.Refusal = s.signIn(secrets[i]); q.Refusal == "" {
 		q.user = s.user
 	}
@@ -125,12 +126,6 @@ func (s *Session) signIn(secret string) (problem string) {
 		s.access.usedOldSecret(s.user.name, s.from)
 	}
 	return ""
-}
-
-// MayBeOutdated reports whether the refusal of a request with an access key may be due to changes that this node has
-// not applied yet. It serves what its tables permit, but cannot know that anything is forbidden (Never-Guess).
-func (a *Access) MayBeOutdated(accessKey string) bool {
-	return a.Enforces() && a.cfg.CaughtUp != nil && !a.cfg.CaughtUp() && accessKey != "" && accessKey != NodeUser
 }
 
 // FirstSecret returns the secret of the security folder's administrator, if that has this name and the tables have no

@@ -42,7 +42,8 @@ func (a *Access) again(s *Signer) Question {
 	if s == nil {
 		return Question{access: a, user: a.nobody, Refusal: remarkUnsigned}
 	}
-	q := Question{access: a, user: s.user, from: s.from}
+	q := a.newQuestion(s.from)
+	q.user = s.user
 	if s.user.node {
 		if !slices.Contains(a.cfg.Key.ring.Load().nodeSecrets, s.secret) {
 			q.Refusal = phrase.AccessDenied + "the cluster key of this request was removed"

@@ -52,11 +52,11 @@ func (w *wrongSecrets) countLocked(g guesser, now time.Time) int {
 }
 
 // noteWrongSecret counts a try. The secret of the nodes is too long to be guessed.
-func (a *Access) noteWrongSecret(name []byte, from netip.Addr) {
-	if string(name) == NodeUser || a.MayBeOutdated(string(name)) {
+func (a *Access) noteWrongSecret(q *Question, name []byte) {
+	if string(name) == NodeUser || q.MayBeOutdated(string(name)) {
 		return
 	}
-	w, g, now := &a.wrong, guesserOf(name, from), a.cfg.Now()
+	w, g, now := &a.wrong, guesserOf(name, q.from), a.cfg.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	count := w.countLocked(g, now)

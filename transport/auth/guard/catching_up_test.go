@@ -45,3 +45,15 @@ func TestWhileCatchingUp(t *testing.T) {
 	k.user("first", "") // no administrator any more
 	expect("first", api.GetStatus.Code, later)
 }
+
+func TestANodeThatCatchesUpDuringACheckDoesNotJudgeByItsOldTables(t *testing.T) {
+	k := newKit(t, auth.Enforcing)
+	k.cfg.CaughtUp = func() bool {
+		k.cfg.CaughtUp = nil
+		k.user("app", "", allow("Topic:T", "Pub"))
+		return true
+	}
+	if remark := k.check("app", full(remoting.RequestSendMessage)); remark != "" {
+		t.Errorf("the new user is refused: %s", remark)
+	}
+}

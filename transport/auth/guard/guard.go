@@ -108,7 +108,7 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 	}
 	switch {
 	case q.Refusal == "":
-	case !g.Surplus() && g.access.MayBeOutdated(string(accessKey)):
+	case !g.Surplus() && q.MayBeOutdated(string(accessKey)):
 		return g.whileCatchingUp(cmd)
 	case g.access.Refuse(q, cmd.Name(), g.access.Enforces() || r.always):
 		g.refused(q, &r, cmd)

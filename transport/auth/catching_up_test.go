@@ -1,0 +1,44 @@
+package auth_test
+
+import (
+	"testing"
+
+	"raftmq/fsm/command"
+	"raftmq/transport/auth"
+)
+
+// catchUpWhenAsked lets the node apply a change and catch up just before access control learns whether it has.
+func (k *kit) catchUpWhenAsked(change func()) {
+	k.cfg.CaughtUp = func() bool {
+		k.cfg.CaughtUp = nil
+		change()
+		return true
+	}
+}
+
+func TestANodeThatCatchesUpDuringACallDoesNotJudgeByItsOldTables(t *testing.T) {
+	k := newKit(t, auth.Enforcing)
+	k.catchUpWhenAsked(func() { k.user("app", "") })
+	call, err := k.calls().Begin("SendMessage", k.credential("app"))
+	if err != nil {
+		t.Fatalf("the new user is refused: %v", err)
+	}
+
+	permit := command.PermissionsPut{User: "app", Permissions: []command.Permission{allow("Topic:T", "Pub")}}
+	k.catchUpWhenAsked(func() {
+		if err := k.cfg.Tables.PutPermissions(permit); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if err := call.Publishes("T"); err != nil {
+		t.Errorf("the new permission is not used: %v", err)
+	}
+}
+
+func TestANodeThatCatchesUpDuringASignInDoesNotJudgeByItsOldTables(t *testing.T) {
+	k := newKit(t, auth.Enforcing)
+	k.catchUpWhenAsked(func() { k.user("anna", "") })
+	if _, err := k.SignIn("anna", secretOf("anna"), home); err != nil {
+		t.Errorf("the new user is refused: %v", err)
+	}
+}
