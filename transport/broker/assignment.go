@@ -30,6 +30,8 @@ func (b *Broker) queryAssignment(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	b.cfg.Clients.NoteRequest([]byte(q.ConsumerGroup), r.Conn.ID())
+	// This comes first, because the node may catch up just after it has read outdated tables.
+	caughtUp := b.svc.CaughtUp()
 	mode, _ := b.cfg.Tables.Pop.Mode(inflight.Subscription{Topic: q.Topic, Group: q.ConsumerGroup})
 	shares, _ := b.cfg.Tables.RoutedShares(q.Topic, b.cfg.Down)
 	// A broadcasting consumer would forget its offsets in the queues that it loses. Other consumers that pull get the
@@ -38,7 +40,7 @@ func (b *Broker) queryAssignment(r transport.Responder, cmd *remoting.Command) {
 		shares = b.cfg.Tables.Shares(q.Topic)
 	}
 	shares = b.cfg.Guest.WithHostShares(q.Topic, shares)
-	if len(shares) == 0 || !b.svc.CaughtUp() {
+	if len(shares) == 0 || !caughtUp {
 		answer.JSON(r, remoting.Assignments{})
 		return
 	}

@@ -3,6 +3,8 @@ package broker
 import (
 	"fmt"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"raftmq/fsm/command"
@@ -30,5 +32,24 @@ func TestAssignmentsCoverAllShares(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("POP %v: %q", pops, got)
 		}
+	}
+}
+
+func TestANodeThatCatchesUpDuringAQueryDoesNotAssignByItsOldTables(t *testing.T) {
+	var catchesUp atomic.Bool
+	n := popNode(t, 1, func(o *nodeOptions) {
+		o.config = func(c *testConfig) {
+			c.CaughtUp = func() bool {
+				if catchesUp.Swap(false) {
+					c.node.putTopic("T", 4)
+				}
+				return true
+			}
+		}
+	})
+	c := n.dial()
+	catchesUp.Store(true)
+	if got := c.assignment("BROADCASTING"); strings.Count(got, `"queueId"`) != 4 {
+		t.Errorf("the assignment is %s, want all 4 queues", got)
 	}
 }
