@@ -10,6 +10,7 @@ release() {
   export TEST_LAYER=long
   stage stutter_suites package_suites
   stage gap_suites
+  stage polling_suites
   stage backup_suites
   stage capacity_suites
   meanwhile fuzz_suites
@@ -124,7 +125,6 @@ java_suites() {
   suite 2 java-further scripts/test-java --topics further --in-short "${old[@]}" --part moves
   suite 2 java-spread scripts/test-java --topics spread --in-short "${new[@]}" --part calm
   suite 3 java-tls scripts/test-java --tls --part calm --part moves --in-short "${old[@]}"
-  suite 3 java-polling scripts/test-java --polling --part calm --part moves --in-short --version 5.3.3 --routes standby
   suite 2 gateway-java scripts/test-java --gateway --in-short --version 4.9.4 --part moves
   suite 2 gateway-java-spread scripts/test-java --gateway --tls --topics spread --version 5.3.3 --in-short --part calm
   installation_suites
@@ -155,6 +155,11 @@ installation_suites() {
 # On an overloaded machine, a Java client can overlook the reset of its connection; see docs/applications/failover.md.
 gap_suites() {
   suite 2 java-gaps scripts/test-java --part gaps --in-short --version 5.3.3 --only plain/kill
+}
+
+# The polling clients have so many busy threads that a client of another suite misses its invisible time.
+polling_suites() {
+  suite 3 java-polling scripts/test-java --polling --part calm --part moves --in-short --version 5.3.3 --routes standby
 }
 
 # The part losses fills both cores with five clusters, and checks how many seconds of messages a restore lacks.
