@@ -18,6 +18,7 @@ release() {
   stage end_to_end_suites chaos_suites
   stage storm_suites
   stage java_suites sdk_suites
+  stage name_conflict_suites
   stage moving_suites delivery_suites operator_suites application_suites
 }
 
@@ -167,9 +168,14 @@ backup_suites() {
   suite 6 backups scripts/test-backups --in-short --runs 5 check restore quiet losses
 }
 
+# The part names starts many JVMs. Beside the next stage, RocketMQ's mqadmin does not get its response within 5 s.
+name_conflict_suites() {
+  [ "$form" = full ] || suite 4 moving-names scripts/test-moving names # In the full form, the step moving runs it.
+}
+
 # The following suites mostly wait for clocks. They have network namespaces or ports of their own.
 moving_suites() {
-  suite 17 moving scripts/test-moving --in-short names guide
+  suite 13 moving scripts/test-moving --in-short guide
   suite 2 tiered scripts/test-backups tiered
   suite 2 tiered-consumers jepsen_test -run '^TestTieredConsumers$' ./e2e
 }
