@@ -28,8 +28,11 @@ type Question struct {
 // newQuestion begins the question of a request. It must be called before the tables are read for that request, because
 // the node may catch up between reading them and refusing the request.
 func (a *Access) newQuestion(from netip.Addr) Question {
-	return Question{access: a, from: from, catchingUp: a.cfg.CaughtUp != nil && !a.cfg.CaughtUp()}
+	return Question{access: a, from: from, catchingUp: a.CatchingUp()}
 }
+
+// CatchingUp reports whether the tables may still lack changes from before this node's start.
+func (a *Access) CatchingUp() bool { return a.cfg.CaughtUp != nil && !a.cfg.CaughtUp() }
 
 // MayBeOutdated reports whether the refusal of a request with an access key may be due to changes that this node had
 // not applied yet. It serves what its tables permit, but cannot know that anything is forbidden (Never-Guess).

@@ -105,11 +105,14 @@ func (b *Broker) KeepUnchecked(cmd *remoting.Command, check func(*remoting.Comma
 	signed := cmd.Clone()
 	commit.User, commit.MayPublishAny = "", nil
 	commit.Forward = inBackground(b.leader, func() error {
-		checked := signed.Clone()
+		checked, catchingUp := signed.Clone(), b.cfg.Access.CatchingUp()
 		if err := resultOfCommit(check(checked)); err != nil {
 			return err
 		}
 		if !b.cfg.Access.PublishesAny(checked) { // The check has passed if the request names no topic.
+			if catchingUp { // The user's permissions may follow in a later entry.
+				return &messaging.Error{Reason: messaging.ErrBusy}
+			}
 			return errors.New("its user may not send to any topic")
 		}
 		b.keepCommit(checked)

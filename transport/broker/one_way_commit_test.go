@@ -91,6 +91,28 @@ func TestAShutdownDuringAnElectionWaitsForACommit(t *testing.T) {
 	})
 }
 
+func TestACommitWithoutATopicWaitsForThePermissionOfItsUser(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newNode(t, func(o *nodeOptions) { o.access = true })
+		n.putTopic("T", 1)
+		n.putUser("sender", "T")
+		h := n.dialAs("sender").half("T", 0, "", "body")
+		n.catchesUp.Store(true)
+		want(t, n.dialAs("app").end(h, remoting.TransactionCommit), remoting.ResponseServiceNotAvailable)
+		n.putUser("app")
+		time.Sleep(time.Minute)
+		if got := n.svc.Span("T", 0).End; got != 0 {
+			t.Fatalf("%d messages are delivered before the user has a permission", got)
+		}
+		n.permit("app", "T")
+		n.catchesUp.Store(false)
+		time.Sleep(time.Minute)
+		if got := n.svc.Span("T", 0).End; got != 1 {
+			t.Errorf("%d messages are delivered, want 1", got)
+		}
+	})
+}
+
 func TestACommitOfAUserWhomTheNodeDoesNotKnowYetIsCheckedLater(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after func(n *node)
