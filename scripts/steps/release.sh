@@ -140,7 +140,7 @@ sdk_suites() {
   suite 2 compare scripts/compare-rocketmq
   suite 1 open scripts/open-with-rocketmq
   suite 4 resharing process_test TestManualOfBrokerGroups -real-routes
-  suite 1 moving-fakes scripts/test-moving fakes # It also fetches the jars that the lanes of the last stage share.
+  suite 1 moving-fakes scripts/test-moving fakes # It also fetches the jars that the later stages share.
 }
 
 capacity_suites() {
