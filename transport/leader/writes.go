@@ -260,8 +260,9 @@ func (w *Writes) run() {
 // remaining ones again.
 func (w *Writes) drain() (next time.Time, waiting bool) {
 	for {
+		newest := w.arrived.Load()
 		verdict := w.gate()
-		x, next, ok := w.take(verdict)
+		x, next, ok := w.take(verdict, newest)
 		if !ok {
 			return next, !next.IsZero()
 		}
@@ -314,13 +315,17 @@ func earlier(a, b time.Time) time.Time {
 }
 
 // take removes the first write if it can be decided. Otherwise, if one waits, next is its deadline.
-func (w *Writes) take(verdict gate) (x write, next time.Time, ok bool) {
+// The verdict holds only for writes up to the number newest, because the state may have changed before later writes.
+func (w *Writes) take(verdict gate, newest uint64) (x write, next time.Time, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.mu.queue) == 0 {
 		return write{}, time.Time{}, false
 	}
 	x = w.mu.queue[0]
+	if x.number > newest {
+		return write{}, time.Now(), false
+	}
 	if verdict == gateHold && time.Now().Before(x.deadline) {
 		return write{}, x.deadline, false
 	}

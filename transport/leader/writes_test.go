@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftmq/fsm/raftnode"
 	"raftmq/transport"
 	"raftmq/transport/remoting"
 )
@@ -52,6 +53,41 @@ func TestRefusedWriteKeepsItsPlace(t *testing.T) {
 		}
 		if s := w.Stats(); s.Waiting != 0 || s.Forwarding != 0 {
 			t.Errorf("%+v", s)
+		}
+	})
+}
+
+func TestAWriteThatArrivesDuringAnElectionIsNotJudgedByTheStateBeforeIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		raft := &fakeRaft{}
+		raft.become(election)
+		var w *Writes
+		stored := 0
+		w = NewWrites(WritesConfig{
+			Raft: raft,
+			Store: func(transport.Responder, *remoting.Command) bool {
+				stored++
+				return true
+			},
+			Refuse: func(_ transport.Responder, why Refusal) { t.Errorf("refused: %d", why) },
+			// The loop calls this function just after it has seen that another node leads.
+			Forwards: func() bool {
+				raft.become(election)
+				w.Handle(transport.Responder{OneWay: true}, &remoting.Command{})
+				return false
+			},
+			Hold:     time.Second,
+			MaxHeld:  10,
+			MaxBytes: 1 << 10,
+		})
+		defer w.Close()
+		for _, state := range []raftnode.State{follows, leads} {
+			raft.become(state)
+			w.StateChanged()
+			synctest.Wait()
+		}
+		if stored != 1 {
+			t.Errorf("%d writes are stored, want 1", stored)
 		}
 	})
 }
