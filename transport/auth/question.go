@@ -31,8 +31,8 @@ func (a *Access) newQuestion(from netip.Addr) Question {
 	return Question{access: a, from: from, catchingUp: a.CatchingUp()}
 }
 
-// CatchingUp reports whether the tables may still lack changes from before this node's start.
-func (a *Access) CatchingUp() bool { return a.cfg.CaughtUp != nil && !a.cfg.CaughtUp() }
+// CatchingUp reports whether the tables may still lack changes from before this node's start. a may be nil.
+func (a *Access) CatchingUp() bool { return a != nil && a.cfg.CaughtUp != nil && !a.cfg.CaughtUp() }
 
 // MayBeOutdated reports whether the refusal of a request with an access key may be due to changes that this node had
 // not applied yet. It serves what its tables permit, but cannot know that anything is forbidden (Never-Guess).

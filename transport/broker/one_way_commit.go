@@ -87,6 +87,9 @@ func (b *Broker) keepCommit(owned *remoting.Command) bool {
 	switch {
 	case !ok, isRelayed(owned), other && !b.mayPassOn(owned):
 		return false
+	case b.cfg.Access.CatchingUp() && !b.cfg.Access.PublishesAny(owned):
+		// The guard has verified the signature, but the user's permissions may follow in a later entry.
+		b.KeepUnchecked(owned, func(*remoting.Command) (int32, string) { return remoting.ResponseSuccess, "" })
 	case other:
 		b.relayCommit(name, commit, owned)
 	default:

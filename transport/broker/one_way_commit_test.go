@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"io"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -111,6 +112,29 @@ func TestACommitWithoutATopicWaitsForThePermissionOfItsUser(t *testing.T) {
 			t.Errorf("%d messages are delivered, want 1", got)
 		}
 	})
+}
+
+func TestACommitWithoutALeaderWaitsForThePermissionOfAKnownUser(t *testing.T) {
+	for topics, delivered := range map[string]int64{"T": 1, "": 0} {
+		testkit.Bubble(t, func(t *testing.T) {
+			n := newNode(t, func(o *nodeOptions) { o.access = true })
+			n.putTopic("T", 1)
+			n.putUser("sender", "T")
+			h := n.dialAs("sender").half("T", 0, "", "body")
+			n.putUser("app")
+			n.catchesUp.Store(true)
+			n.raft.Follow(2, "")
+			want(t, n.dialAs("app").end(h, remoting.TransactionCommit), remoting.ResponseServiceNotAvailable)
+			time.Sleep(time.Minute)
+			n.permit("app", strings.Fields(topics)...)
+			n.catchesUp.Store(false)
+			n.raft.Lead(3)
+			time.Sleep(time.Minute)
+			if got := n.svc.Span("T", 0).End; got != delivered {
+				t.Errorf("with a permission for %q, %d messages are delivered, want %d", topics, got, delivered)
+			}
+		})
+	}
 }
 
 func TestACommitOfAUserWhomTheNodeDoesNotKnowYetIsCheckedLater(t *testing.T) {
