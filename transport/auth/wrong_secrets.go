@@ -51,12 +51,25 @@ func (w *wrongSecrets) countLocked(g guesser, now time.Time) int {
 	return 0
 }
 
-// noteWrongSecret counts a try. The secret of the nodes is too long to be guessed.
+// noteWrongSecret counts a try. The secret of the nodes is too long to be guessed. A node that is catching up counts
+// too, although the secret may be right: it accepts the secrets that it knows, so its responses would confirm a guess.
 func (a *Access) noteWrongSecret(q *Question, name []byte) {
-	if string(name) == NodeUser || q.MayBeOutdated(string(name)) {
+	if string(name) == NodeUser {
 		return
 	}
-	w, g, now := &a.wrong, guesserOf(name, q.from), a.cfg.Now()
+	g, now := guesserOf(name, q.from), a.cfg.Now()
+	if a.wrong.add(g, now) != freeTries || !q.MayBeOutdated(string(name)) {
+		return
+	}
+	// Such a node logs no refusal, so this line is the only trace of the tries.
+	if ok, before := a.refused.first("unknown key of "+g.name, now); ok {
+		a.logger.Info("slowing down sign-ins with a key that this node does not know; the node has not caught up yet",
+			"user", g.name, "from", q.from, "not-logged-before", before)
+	}
+}
+
+// add counts a try, and returns the count.
+func (w *wrongSecrets) add(g guesser, now time.Time) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	count := w.countLocked(g, now)
@@ -70,6 +83,7 @@ func (a *Access) noteWrongSecret(q *Question, name []byte) {
 		delete(w.of, other)
 	}
 	w.of[g] = tries{count + 1, now}
+	return count + 1
 }
 
 // Delay returns how long the answer to a sign-in must wait, whether its secret is right or wrong.

@@ -33,16 +33,19 @@ func TestWrongSecretsAreSlowedAndLockNobodyOut(t *testing.T) {
 		},
 	}
 	here, there := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
-	for protocol, signIn := range protocols {
+	test := func(protocol string, caughtUp bool) {
+		signIn := protocols[protocol]
 		synctest.Test(t, func(t *testing.T) {
 			k := newKit(t, auth.Enforcing)
+			k.cfg.CaughtUp = func() bool { return caughtUp }
 			k.Config().SignInDelay, k.Config().Now = auth.SignInDelay, time.Now
 			k.user("anna", "")
 			k.user("ben", "")
 			try := func(what string, g *guard, name, secret string, waits time.Duration) {
 				began := time.Now()
 				if ok := signIn(k, g, name, secret); ok != (secret == secretOf(name)) || time.Since(began) != waits {
-					t.Fatalf("%s, %s: accepted is %t after %v", protocol, what, ok, time.Since(began))
+					t.Fatalf("%s, caught up %t, %s: accepted is %t after %v", protocol, caughtUp, what, ok,
+						time.Since(began))
 				}
 			}
 			before := k.guard(here)
@@ -63,5 +66,9 @@ func TestWrongSecretsAreSlowedAndLockNobodyOut(t *testing.T) {
 			time.Sleep(time.Minute)
 			try("a minute later", k.guard(here), "anna", secretOf("anna"), 0)
 		})
+	}
+	for protocol := range protocols {
+		test(protocol, true)
+		test(protocol, false)
 	}
 }
