@@ -190,10 +190,11 @@ func (c *Call) Subscribes(group string, topics ...string) error {
 
 // Receives asks for a message that was found in a topic that HoldsCopies.
 func (c *Call) Receives(m Message) error {
-	if err := c.ask(func(q *Question) { q.Message(m, Sub) }); err != nil {
-		return &Refusal{fmt.Sprintf(remarkMessage, c.signer.user.name)}
+	err := c.ask(func(q *Question) { q.Message(m, Sub) })
+	if err == nil || errors.Is(err, ErrCatchingUp) {
+		return err
 	}
-	return nil
+	return &Refusal{fmt.Sprintf(remarkMessage, c.signer.user.name)}
 }
 
 func (c *Call) ask(ask func(q *Question)) error {

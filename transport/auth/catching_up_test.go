@@ -1,6 +1,7 @@
 package auth_test
 
 import (
+	"errors"
 	"testing"
 
 	"raftmq/fsm/command"
@@ -40,5 +41,21 @@ func TestANodeThatCatchesUpDuringASignInDoesNotJudgeByItsOldTables(t *testing.T)
 	k.catchUpWhenAsked(func() { k.user("anna", "") })
 	if _, err := k.SignIn("anna", secretOf("anna"), home); err != nil {
 		t.Errorf("the new user is refused: %v", err)
+	}
+}
+
+func TestACopyIsNotRefusedForGoodWhileTheNodeCatchesUp(t *testing.T) {
+	k := newKit(t, auth.Enforcing)
+	k.user("app", "", allow("Group:g", "Sub"))
+	call, err := k.calls().Begin("ReceiveMessage", k.credential("app"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	deadLetter := auth.Message{Topic: []byte("%DLQ%other"), First: []byte("T")}
+	for _, caughtUp := range []bool{false, true} {
+		k.cfg.CaughtUp = func() bool { return caughtUp }
+		if err := call.Receives(deadLetter); err == nil || errors.Is(err, auth.ErrCatchingUp) == caughtUp {
+			t.Errorf("caught up is %t, and the error is %v", caughtUp, err)
+		}
 	}
 }

@@ -52,7 +52,7 @@ func (a *Access) Requester(cmd Request) (q Question, ok bool) {
 	if !ok {
 		return q, false
 	}
-	q = Question{access: a, from: from}
+	q = a.newQuestion(from)
 	if q.user, ok = a.user(name); !ok || q.user.disabled {
 		q.user = &user{name: string(name)}
 	}
@@ -65,13 +65,17 @@ func (a *Access) RequesterName(cmd Request) string {
 	return q.User()
 }
 
-// May returns a Refusal unless the user of a request may do something with a stored message that the request names.
+// May returns a Refusal or ErrCatchingUp unless the user of a request may do something with a stored message that the
+// request names.
 func (a *Access) May(cmd Request, do Action, m Message) error {
 	q, ok := a.asker(cmd)
 	if !ok {
 		return nil
 	}
 	q.Message(m, do)
+	if q.Refusal != "" && q.MayBeOutdated(q.User()) {
+		return ErrCatchingUp
+	}
 	return q.aboutMessage(cmd.Name())
 }
 

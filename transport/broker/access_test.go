@@ -368,6 +368,10 @@ func TestCollidingNames(t *testing.T) {
 				at := strconv.FormatInt(record.View(got).PhyOffset(), 10)
 				want(t, n.dialAs(other).call(remoting.RequestViewMessageByID, nil, "offset", at),
 					remoting.ResponseNoPermission)
+				n.catchesUp.Store(true) // The permission may be in an entry that the node has not applied.
+				want(t, n.dialAs(other).call(remoting.RequestViewMessageByID, nil, "offset", at),
+					remoting.ResponseServiceNotAvailable)
+				n.catchesUp.Store(false)
 				want(t, n.dialAs(other).call(remoting.RequestConsumerSendMsgBack, nil, "offset", at, "group", "g",
 					"delayLevel", "0"), remoting.ResponseNoPermission)
 			}

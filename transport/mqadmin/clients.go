@@ -108,7 +108,7 @@ func (p *Processor) attachMessage(cmd *remoting.Command, consumer clients.Client
 	p.svc.Queues.AwaitRecord(p.cfg.Leader.Context(), offset)
 	return p.svc.ReadMessage(offset, func(v record.View, _ *record.Message) error {
 		if err := p.cfg.Access.May(cmd, auth.Sub, auth.PlaceOf(v)); err != nil {
-			return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
+			return accessRefusal(err)
 		}
 		if !p.cfg.Calls.Reaches(consumer, auth.Sub, auth.PlaceOf(v)) {
 			return answer.Refuse(remoting.ResponseNoPermission,

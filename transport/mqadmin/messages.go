@@ -165,11 +165,19 @@ func (p *Processor) replyRecord(r transport.Responder, cmd *remoting.Command, of
 	}
 	if err := p.cfg.Access.May(cmd, auth.Read, auth.PlaceOf(rec)); err != nil {
 		release()
-		r.ReplyError(remoting.ResponseNoPermission, err.Error())
+		answer.Refused(r, accessRefusal(err))
 		return true, nil
 	}
 	r.ReplyViews(&remoting.Command{}, p.shown(r, [][]byte{rec}), release)
 	return true, nil
+}
+
+// accessRefusal returns the response for an error of auth.Access.May.
+func accessRefusal(err error) *answer.Refusal {
+	if errors.Is(err, auth.ErrCatchingUp) {
+		return answer.Refuse(remoting.ResponseServiceNotAvailable, "%v", err)
+	}
+	return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
 }
 
 // mqadmin and RocketMQ's dashboard compare a message's store host with the address of broker 0 to
