@@ -274,18 +274,23 @@ func testResume(t *testing.T, c *cluster.Cluster) {
 	}
 	first, second := &inbox{}, &inbox{}
 	before := send(newProducer(t, c), "before")
-	stop := startConsumer(t, c, "g-"+topic, topic, "", first)
+	pc, stop := startPush(t, primitive.NewPassthroughResolver(c.ClientAddrs()), "g-"+topic, pushInstance("g-"+topic),
+		topic, consumer.MessageSelector{}, first.add)
 	first.await(t, before)
-	stop() // commits offsets, without waiting for an answer
 	old := leaderOf(t, c)
 	lc := dial(t, old.Addrs.Client)
+	// The client notes an offset only after the listener has returned, and not at all if it is stopped in between.
 	eventually(t, 30*time.Second, "the offsets' commit", func() bool {
+		if err := pc.(interface{ PersistConsumerOffset() error }).PersistConsumerOffset(); err != nil {
+			t.Fatal(err)
+		}
 		committed := int64(0)
 		for q := range 4 {
 			committed += max(0, consumerOffset(t, lc, "g-"+topic, topic, q))
 		}
 		return committed == int64(len(before))
 	})
+	stop()
 	if err := old.Kill(); err != nil {
 		t.Fatal(err)
 	}
