@@ -3,8 +3,10 @@ package guard
 import (
 	"crypto/hmac"
 	"crypto/sha1"
+	"encoding/base64"
 	"encoding/hex"
 	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,4 +73,59 @@ func TestWrongSecretsAreSlowedAndLockNobodyOut(t *testing.T) {
 		test(protocol, true)
 		test(protocol, false)
 	}
+}
+
+// stockRequest returns a request as a stock client signs it.
+func stockRequest(name, secret string, code int32) *remoting.Command {
+	cmd := request(code, signature.AccessKeyField, name, "topic", "T")
+	mac := hmac.New(sha1.New, []byte(secret))
+	mac.Write([]byte(name + "T"))
+	cmd.Set(signature.SignatureField, base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+	return cmd
+}
+
+func TestANodeThatCatchesUpConfirmsNoGuessAndHoldsUpNoCommit(t *testing.T) {
+	const later = remoting.ResponseServiceNotAvailable
+	synctest.Test(t, func(t *testing.T) {
+		k, caughtUp, began := newKit(t, auth.Enforcing), false, time.Now()
+		k.cfg.SignInDelay, k.cfg.Now, k.cfg.CaughtUp = auth.SignInDelay, time.Now, func() bool { return caughtUp }
+		k.user("anna", "", allow("Topic:T", "Pub"))
+		var rechecks []func() int32
+		commit := func(name, secret string, want int32) {
+			t.Helper()
+			g := k.guard(home)
+			g.postpone = func(cmd *remoting.Command, check func(*remoting.Command) (int32, string)) {
+				rechecks = append(rechecks, func() int32 { code, _ := check(cmd.Clone()); return code })
+			}
+			if code, remark := g.Check(stockRequest(name, secret, remoting.RequestEndTransaction)); code != want {
+				t.Fatalf("%s with %q gets %d %q, want %d", name, secret, code, remark, want)
+			}
+		}
+
+		commit("new", secretOf("new"), later)
+		for range 20 {
+			rechecks[0]()
+		}
+		if k.Delay([]byte("new"), home) != 0 {
+			t.Error("the node counts its own checks as tries")
+		}
+
+		commit("anna", secretOf("anna"), 0)
+		for range 10 {
+			commit("anna", "wrong", later)
+		}
+		commit("anna", secretOf("anna"), later)
+		if len(rechecks) != 12 || rechecks[11]() != 0 || rechecks[10]() != later {
+			t.Errorf("%d commits are kept, want 12, of which anna's right key passes", len(rechecks))
+		}
+		if lines := strings.Count(k.log.String(), "limiting sign-ins"); lines != 1 {
+			t.Errorf("the log has %d lines about the tries:\n%s", lines, &k.log)
+		}
+
+		caughtUp = true
+		commit("anna", secretOf("anna"), 0)
+		if waited := time.Since(began); waited != 0 {
+			t.Errorf("the requests have waited for %v", waited)
+		}
+	})
 }
