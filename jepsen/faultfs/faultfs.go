@@ -302,7 +302,7 @@ func deviceOf(dir string) (string, error) {
 	return device, nil
 }
 
-// abort cuts the connection between the kernel and a FUSE server.
+// abort cuts the connection between the kernel and a FUSE server, unless that connection has ended already.
 func abort(device string) error {
 	at := "/sys/fs/fuse/connections"
 	if _, err := os.Stat(filepath.Join(at, device)); err != nil {
@@ -317,5 +317,9 @@ func abort(device string) error {
 		defer syscall.Unmount(tmp, 0)
 		at = tmp
 	}
-	return os.WriteFile(filepath.Join(at, device, "abort"), []byte("1"), 0)
+	err := os.WriteFile(filepath.Join(at, device, "abort"), []byte("1"), 0)
+	if errors.Is(err, os.ErrNotExist) { // The last copy of the mount has just gone.
+		return nil
+	}
+	return err
 }

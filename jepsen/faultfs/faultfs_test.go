@@ -461,3 +461,13 @@ func TestCopiedMountIsCut(t *testing.T) {
 		t.Error("not closed within a minute")
 	}
 }
+
+// The other process can end just before the connection is cut.
+func TestAConnectionThatHasEndedNeedsNoCut(t *testing.T) {
+	const unusedDevice = "1048576" // Minor numbers have 20 bits.
+
+	newDisk(t) // This skips the test on a machine that cannot mount.
+	if err := abort(unusedDevice); err != nil {
+		t.Error(err)
+	}
+}
