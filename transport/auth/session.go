@@ -15,10 +15,6 @@ import (
 // Session is what access control knows about one connection: who has signed its newest request, and what it holds of
 // that user's limits. One goroutine at a time uses it; only Signer may be called from others.
 type Session struct {
-	// Rechecks is set if the node itself repeats the check of a request that it has kept. That is no further try of a
-	// secret, so it neither counts nor waits.
-	Rechecks bool
-
 	access   *Access
 	conn     Connection
 	from     netip.Addr
@@ -105,9 +101,7 @@ func (s *Session) Authenticate(name []byte, signedWith func(secret string) bool)
 	i := slices.IndexFunc(secrets, func(secret string) bool { return secret != "" && signedWith(secret) })
 	if i < 0 || s.user == a.nobody {
 		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"there is no user %s with this secret key", api.Shown(name))
-		if !s.Rechecks {
-			a.noteWrongSecret(&q, name)
-		}
+		a.noteWrongSecret(&q, name)
 	} else if q.Refusal = s.signIn(secrets[i]); q.Refusal == "" {
 		q.user = s.user
 	}

@@ -11,7 +11,6 @@ import (
 // After some wrong secrets for a name from an address, each further try for that name from there waits. The right
 // secret waits too, or a quick answer would tell it from the others. Nothing is refused and tries do not queue behind
 // each other, so nobody can lock a user out. A connection on which the user has signed in never waits.
-// The guard makes an exception for stock remoting clients while the node catches up.
 
 const (
 	// SignInDelay is well below the 3 s for which stock clients wait.
@@ -38,8 +37,6 @@ func guesserOf(name []byte, from netip.Addr) guesser {
 type tries struct {
 	count int
 	last  time.Time
-	// catchingUp is set for tries that the node may have misjudged. They count only until it has caught up.
-	catchingUp bool
 }
 
 type wrongSecrets struct {
@@ -47,35 +44,22 @@ type wrongSecrets struct {
 	of map[guesser]tries
 }
 
-func (w *wrongSecrets) countLocked(g guesser, now time.Time, catchingUp bool) int {
-	if t := w.of[g]; now.Sub(t.last).Abs() < forgetTries && (catchingUp || !t.catchingUp) {
+func (w *wrongSecrets) countLocked(g guesser, now time.Time) int {
+	if t := w.of[g]; now.Sub(t.last).Abs() < forgetTries {
 		return t.count
 	}
 	return 0
 }
 
-// noteWrongSecret counts a try. The secret of the nodes is too long to be guessed. A node that is catching up counts
-// too, although the secret may be right: it accepts the secrets that it knows, so its responses would confirm a guess.
+// noteWrongSecret counts a try. The secret of the nodes is too long to be guessed.
 func (a *Access) noteWrongSecret(q *Question, name []byte) {
-	if string(name) == NodeUser {
+	if string(name) == NodeUser || q.MayBeOutdated(string(name)) {
 		return
 	}
-	g, now := guesserOf(name, q.from), a.cfg.Now()
-	if a.wrong.add(g, now, q.catchingUp) != freeTries || !q.MayBeOutdated(string(name)) {
-		return
-	}
-	// Such a node logs no refusal, so this line is the only trace of the tries.
-	if ok, before := a.refused.first("unknown key of "+g.name, now); ok {
-		a.logger.Info("limiting sign-ins with a key that this node does not know; the node has not caught up yet",
-			"user", g.name, "from", q.from, "not-logged-before", before)
-	}
-}
-
-// add counts a try, and returns the count.
-func (w *wrongSecrets) add(g guesser, now time.Time, catchingUp bool) int {
+	w, g, now := &a.wrong, guesserOf(name, q.from), a.cfg.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	count := w.countLocked(g, now, catchingUp)
+	count := w.countLocked(g, now)
 	if w.of == nil {
 		w.of = map[guesser]tries{}
 	}
@@ -85,16 +69,14 @@ func (w *wrongSecrets) add(g guesser, now time.Time, catchingUp bool) int {
 		}
 		delete(w.of, other)
 	}
-	w.of[g] = tries{count + 1, now, catchingUp}
-	return count + 1
+	w.of[g] = tries{count + 1, now}
 }
 
 // Delay returns how long the answer to a sign-in must wait, whether its secret is right or wrong.
 func (a *Access) Delay(name []byte, from netip.Addr) time.Duration {
-	catchingUp := a.CatchingUp()
 	a.wrong.mu.Lock()
 	defer a.wrong.mu.Unlock()
-	if a.wrong.countLocked(guesserOf(name, from), a.cfg.Now(), catchingUp) < freeTries {
+	if a.wrong.countLocked(guesserOf(name, from), a.cfg.Now()) < freeTries {
 		return 0
 	}
 	return a.cfg.SignInDelay
@@ -102,7 +84,7 @@ func (a *Access) Delay(name []byte, from netip.Addr) time.Duration {
 
 // Delay is Access.Delay for a request of this connection.
 func (s *Session) Delay(name []byte) time.Duration {
-	if len(name) == 0 || s.Rechecks || s.proven[string(name)] {
+	if len(name) == 0 || s.proven[string(name)] {
 		return 0
 	}
 	return s.access.Delay(name, s.from)

@@ -93,15 +93,7 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 	}
 	q, accessKey := &g.question, cmd.Get(signature.AccessKeyField)
 	if g.access.Enforces() || r.always {
-		catchingUp := g.access.CatchingUp()
-		delay := g.Delay(accessKey)
-		if delay > 0 && catchingUp && g.access.Enforces() && cmd.Get(signature.RequestField) == nil {
-			// The secret may be right, and a delay would hold up the commits that a stock client has sent behind this
-			// request. So the signature is not checked at all, and the response says nothing about it.
-			g.identify(cmd, &auth.Question{})
-			return g.whileCatchingUp(cmd)
-		}
-		time.Sleep(delay)
+		time.Sleep(g.Delay(accessKey))
 	}
 	*q = g.Authenticate(accessKey, func(secret string) bool { return g.key(secret).Verify(cmd, &g.variant) })
 	if q.Refusal == "" && !known {

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"net/netip"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,19 +34,16 @@ func TestWrongSecretsAreSlowedAndLockNobodyOut(t *testing.T) {
 		},
 	}
 	here, there := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
-	test := func(protocol string, caughtUp bool) {
-		signIn := protocols[protocol]
+	for protocol, signIn := range protocols {
 		synctest.Test(t, func(t *testing.T) {
 			k := newKit(t, auth.Enforcing)
-			k.cfg.CaughtUp = func() bool { return caughtUp }
 			k.Config().SignInDelay, k.Config().Now = auth.SignInDelay, time.Now
 			k.user("anna", "")
 			k.user("ben", "")
 			try := func(what string, g *guard, name, secret string, waits time.Duration) {
 				began := time.Now()
 				if ok := signIn(k, g, name, secret); ok != (secret == secretOf(name)) || time.Since(began) != waits {
-					t.Fatalf("%s, caught up %t, %s: accepted is %t after %v", protocol, caughtUp, what, ok,
-						time.Since(began))
+					t.Fatalf("%s, %s: accepted is %t after %v", protocol, what, ok, time.Since(began))
 				}
 			}
 			before := k.guard(here)
@@ -69,10 +65,6 @@ func TestWrongSecretsAreSlowedAndLockNobodyOut(t *testing.T) {
 			try("a minute later", k.guard(here), "anna", secretOf("anna"), 0)
 		})
 	}
-	for protocol := range protocols {
-		test(protocol, true)
-		test(protocol, false)
-	}
 }
 
 // stockRequest returns a request as a stock client signs it.
@@ -84,48 +76,26 @@ func stockRequest(name, secret string, code int32) *remoting.Command {
 	return cmd
 }
 
-func TestANodeThatCatchesUpConfirmsNoGuessAndHoldsUpNoCommit(t *testing.T) {
-	const later = remoting.ResponseServiceNotAvailable
+// A key that the node does not know may be a new key of the same user. A client never repeats a commit, so a limit on
+// such keys must neither delay the user's other commits nor leave them unchecked.
+func TestUnknownKeysDoNotAffectOtherCommitsWhileANodeCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k, caughtUp, began := newKit(t, auth.Enforcing), false, time.Now()
-		k.cfg.SignInDelay, k.cfg.Now, k.cfg.CaughtUp = auth.SignInDelay, time.Now, func() bool { return caughtUp }
+		k, began := newKit(t, auth.Enforcing), time.Now()
+		k.cfg.SignInDelay, k.cfg.Now, k.cfg.CaughtUp = auth.SignInDelay, time.Now, func() bool { return false }
 		k.user("anna", "", allow("Topic:T", "Pub"))
-		var rechecks []func() int32
-		commit := func(name, secret string, want int32) {
+		commit := func(secret string, want int32) {
 			t.Helper()
-			g := k.guard(home)
-			g.postpone = func(cmd *remoting.Command, check func(*remoting.Command) (int32, string)) {
-				rechecks = append(rechecks, func() int32 { code, _ := check(cmd.Clone()); return code })
-			}
-			if code, remark := g.Check(stockRequest(name, secret, remoting.RequestEndTransaction)); code != want {
-				t.Fatalf("%s with %q gets %d %q, want %d", name, secret, code, remark, want)
+			code, remark := k.guard(home).Check(stockRequest("anna", secret, remoting.RequestEndTransaction))
+			if code != want {
+				t.Fatalf("the commit with %q gets %d %q, want %d", secret, code, remark, want)
 			}
 		}
-
-		commit("new", secretOf("new"), later)
 		for range 20 {
-			rechecks[0]()
+			commit("her new key", remoting.ResponseServiceNotAvailable)
 		}
-		if k.Delay([]byte("new"), home) != 0 {
-			t.Error("the node counts its own checks as tries")
-		}
-
-		commit("anna", secretOf("anna"), 0)
-		for range 10 {
-			commit("anna", "wrong", later)
-		}
-		commit("anna", secretOf("anna"), later)
-		if len(rechecks) != 12 || rechecks[11]() != 0 || rechecks[10]() != later {
-			t.Errorf("%d commits are kept, want 12, of which anna's right key passes", len(rechecks))
-		}
-		if lines := strings.Count(k.log.String(), "limiting sign-ins"); lines != 1 {
-			t.Errorf("the log has %d lines about the tries:\n%s", lines, &k.log)
-		}
-
-		caughtUp = true
-		commit("anna", secretOf("anna"), 0)
+		commit(secretOf("anna"), remoting.ResponseSuccess)
 		if waited := time.Since(began); waited != 0 {
-			t.Errorf("the requests have waited for %v", waited)
+			t.Errorf("the commits have waited for %v", waited)
 		}
 	})
 }
