@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/objects"
 )
 
@@ -78,5 +79,40 @@ func TestAStaleCopyOfAFormerGeneration(t *testing.T) {
 			healthy(t, b)
 			restores(t, share, Choice{}, back)
 		})
+	}
+}
+
+func TestANewGenerationInAnEmptiedPlaceSucceedsTheClaimedGeneration(t *testing.T) {
+	c, to := withBackupIn(""), newMemory()
+	third := continueAbove("c1-2-x", c.id, c.id)
+	claim := metadata.BackupClaim{BrokerGroupID: c.id, Place: to.Where(""), Generation: third}
+	c.claim = []command.Change{claim.Put()}
+	wantGeneration(t, write(t, &Transfer{From: c, To: to, Manual: true, NewGeneration: true}), 4, false)
+}
+
+// The original has taken the target back from generation 2, whose restore points have been pruned since. A cluster of
+// generation 2 is then either the replaced rehearsal, or the result of a recovery.
+func TestOnlyARecoveredClusterContinuesAboveTheOriginal(t *testing.T) {
+	const second = "c1-2-ab"
+	for claimant, want := range map[string]uint64{second: 2, "c1": 4} {
+		original, rehearsal, to := newCluster(), withBackupIn(""), newMemory()
+		rehearsal.id = second
+		write(t, &Transfer{From: rehearsal, To: to})
+		beginGeneration(t, original, to)
+		to.hide(second)
+		rehearsal.claim = []command.Change{metadata.BackupClaim{BrokerGroupID: claimant, Place: to.Where("")}.Put()}
+		wantGeneration(t, write(t, &Transfer{From: rehearsal, To: to}), want, false)
+	}
+}
+
+func TestTheRemainsOfAnInterruptedCommandDoNotMakeATargetForeign(t *testing.T) {
+	for name, accepted := range map[string]bool{
+		newPiece("c1", 0, 1, Sum(nil)).Name: true, probePrefix + "X": true, "notes.txt": false,
+	} {
+		to := newMemory()
+		must(t, to.Put(t.Context(), name, nil))
+		if _, err := (&Transfer{From: newCluster(), To: to}).Run(t.Context()); (err == nil) != accepted {
+			t.Errorf("beside %s: %v", name, err)
+		}
 	}
 }

@@ -21,12 +21,20 @@ func lead(t *testing.T, c *cluster, to objects.Target, clockError time.Duration)
 func leadKeeping(
 	t *testing.T, c *cluster, to objects.Target, clockError, keep time.Duration,
 ) (b *Continuous, stop func()) {
+	return leadWith(t, configOf(c, to, clockError, keep))
+}
+
+func configOf(c *cluster, to objects.Target, clockError, keep time.Duration) Config {
 	if c.clock == nil {
 		c.clock = time.Now
 	}
-	b = NewContinuous(Config{From: c, Applied: c.applied, To: to, Interval: 10 * time.Second, Keep: keep,
+	return Config{From: c, Applied: c.applied, To: to, Interval: 10 * time.Second, Keep: keep,
 		ClockError: func() time.Duration { return clockError }, Now: c.clock, Logger: hclog.NewNullLogger(),
-		Commit: c.commit})
+		Commit: c.commit}
+}
+
+func leadWith(t *testing.T, cfg Config) (b *Continuous, stop func()) {
+	b = NewContinuous(cfg)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -199,4 +207,16 @@ func TestUploadRestsForAFifthOfTheInterval(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTheLeaderRestsAfterReadingItsLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, began := newCluster(), time.Now()
+		c.segment = 1 << 30
+		c.grow(0, 2<<20)
+		must(t, NewContinuous(configOf(c, newMemory(), 0, day)).lead().addPoint(t.Context()))
+		if took, want := time.Since(began), time.Second/32; took != want {
+			t.Errorf("2 MiB took %v of simulated time, want %v", took, want)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -116,5 +117,85 @@ func TestACommandsSlowClockExpiresNothingEarly(t *testing.T) {
 	}
 	if points := allWhole(t, to, c); len(points) != 4 {
 		t.Errorf("%d of 4 restore points are left", len(points))
+	}
+}
+
+func TestTheTimeToKeepOfABackupThatRecordsNone(t *testing.T) {
+	now := newCluster().now
+	for reach, want := range map[time.Duration]time.Duration{DefaultKeep - 1: DefaultKeep, DefaultKeep: 21 * day} {
+		run := &Transfer{m: &Moment{Manifest: &Manifest{Time: now}}}
+		run.decideKeep(nil, []Point{{Time: now.Add(-20 * day)}, {Time: now.Add(-reach)}, {Time: now}})
+		if *run.Keep != want || run.ledger.KeepAssumed != (want == DefaultKeep) {
+			t.Errorf("restore points over %v give %v to keep, and the ledger %+v", reach, *run.Keep, run.ledger)
+		}
+	}
+}
+
+func TestTheTimeToKeepIsAssumedUntilItIsSet(t *testing.T) {
+	c, to := newCluster(), newMemory()
+	c.grow(0, 100)
+	run := &Transfer{From: c, To: to}
+	to.refuse("put", pieceDir)
+	if _, err := run.Run(t.Context()); !errors.Is(err, errFault) {
+		t.Fatalf("the first attempt gives %v", err)
+	}
+	failing(to, "")
+	if m := write(t, run); !m.Ledger.KeepAssumed {
+		t.Error("the default counts as a setting after a failed attempt")
+	}
+	c.grow(0, 100)
+	if m := write(t, &Transfer{From: c, To: to, Keep: new(day)}); m.Ledger.KeepAssumed {
+		t.Error("a setting counts as assumed")
+	}
+}
+
+// withLateOldPoints returns a backup whose writer has assumed the default, because the list lacked restore points with
+// some times to keep. The newest of these is exactly as old as the default.
+func withLateOldPoints(t *testing.T, keeps ...time.Duration) (*cluster, *memory) {
+	c, to := newCluster(), newMemory()
+	for _, keep := range keeps {
+		c.grow(day, 100)
+		write(t, &Transfer{From: c, To: to, Keep: &keep})
+	}
+	bringBack := to.hide(pointDir)
+	c.grow(DefaultKeep, 100)
+	write(t, &Transfer{From: c, To: to})
+	bringBack()
+	c.grow(0, 100)
+	return c, to
+}
+
+func TestAnAssumedTimeToKeepGivesWayOnlyToALongerTime(t *testing.T) {
+	for _, c := range []struct {
+		keeps []time.Duration
+		want  time.Duration
+	}{
+		{[]time.Duration{day}, DefaultKeep},
+		{[]time.Duration{90 * day}, 90 * day},
+		{[]time.Duration{90 * day, 30 * day}, 30 * day},
+		{[]time.Duration{90 * day, DefaultKeep}, 90 * day},
+	} {
+		source, to := withLateOldPoints(t, c.keeps...)
+		m := write(t, &Transfer{From: source, To: to})
+		if m.Keep() != c.want || m.Ledger.KeepAssumed != (c.want == DefaultKeep) {
+			t.Errorf("after %v, the time to keep is %v, and the ledger is %+v", c.keeps, m.Keep(), m.Ledger)
+		}
+	}
+}
+
+func TestAnOldRestorePointIsAskedForItsTimeToKeepUntilItAnswers(t *testing.T) {
+	c, to := withLateOldPoints(t, day)
+	run, old := &Transfer{From: c, To: to}, to.names(pointDir)[0]
+	to.refuse("get", old)
+	if _, err := run.Run(t.Context()); !errors.Is(err, errFault) {
+		t.Fatalf("while the restore point cannot be read: %v", err)
+	}
+	reads := to.watch("get", old)
+	for _, want := range []bool{true, false} {
+		c.grow(0, 100)
+		write(t, run)
+		if asked := len(reads()) > 0; asked != want {
+			t.Errorf("the restore point was read: %t, want %t", asked, want)
+		}
 	}
 }

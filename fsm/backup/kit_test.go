@@ -116,6 +116,35 @@ func (m *memory) names(prefix string) (names []string) {
 	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
 }
 
+// watch makes the target note the names in the calls with a verb. The result returns those since its last call.
+func (m *memory) watch(verb, prefix string) func() []string {
+	var noted []string
+	m.change(func() {
+		m.fault = func(called, name string) (bool, error) {
+			if called == verb && strings.HasPrefix(name, prefix) {
+				noted = append(noted, name)
+			}
+			return true, nil
+		}
+	})
+	return func() (names []string) {
+		m.change(func() { names, noted = noted, nil })
+		return names
+	}
+}
+
+// refuse makes the calls with a verb fail for the names that begin with a text.
+func (m *memory) refuse(verb, prefix string) {
+	m.change(func() {
+		m.fault = func(called, name string) (bool, error) {
+			if called == verb && strings.HasPrefix(name, prefix) {
+				return false, errFault
+			}
+			return true, nil
+		}
+	})
+}
+
 // cluster is a Source with random bytes for a log.
 type cluster struct {
 	mu      sync.Mutex
@@ -132,6 +161,7 @@ type cluster struct {
 	salt    byte             // makes the messages of a copy differ
 	level   command.Level
 	claim   []command.Change
+	tiered  func(*metadata.Tables) error // adds the record of tiered storage; may be nil
 }
 
 func newCluster() *cluster {
@@ -178,6 +208,9 @@ func (c *cluster) Start(context.Context) (*Moment, error) {
 	for at, sum := range c.agreed {
 		err = errors.Join(err, tables.PutSegmentSum(command.SegmentSum{From: at, Sum: sum}, 0, at+c.segment))
 	}
+	if c.tiered != nil {
+		err = errors.Join(err, c.tiered(tables))
+	}
 	end := int64(len(c.log))
 	head, failed := fsm.Save(tables, c.min, store.Position{RaftIndex: c.index, RaftTerm: 1, LogEnd: end})
 	if err := errors.Join(err, failed); err != nil {
@@ -206,11 +239,18 @@ func (c *cluster) Sum(_ context.Context, from, to int64) (uint32, error) {
 	return crc32.Checksum(c.log[from:to], castagnoli), nil
 }
 
-// add writes a point and prunes.
-func add(t *testing.T, run *Transfer, keep time.Duration) (*Manifest, Pruned) {
+// write writes a point.
+func write(t *testing.T, run *Transfer) *Manifest {
 	t.Helper()
 	m, err := run.Run(t.Context())
 	must(t, err)
+	return m
+}
+
+// add writes a point and prunes.
+func add(t *testing.T, run *Transfer, keep time.Duration) (*Manifest, Pruned) {
+	t.Helper()
+	m := write(t, run)
 	pruned, err := run.Prune(t.Context(), keep)
 	must(t, err)
 	return m, pruned

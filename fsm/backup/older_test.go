@@ -1,8 +1,10 @@
 package backup
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -175,4 +177,139 @@ func TestOlderObjectsAreCheckedAtABoundedCost(t *testing.T) {
 		}
 		wantChecks(3)
 	})
+}
+
+// olderPieces is a target in which an older restore point needs some pieces, and the newest restore point needs none.
+type olderPieces struct {
+	*memory
+	run      *Transfer
+	verifier olderVerifier
+	end      int64
+}
+
+func newOlderPieces() *olderPieces {
+	o := &olderPieces{memory: newMemory()}
+	newest := Point{Name: "newest", BrokerGroupID: "c1", LogEnd: math.MaxInt64}
+	o.run = &Transfer{To: o.memory, m: &Moment{Manifest: &Manifest{Snapshot: File{Name: newest.object()}}}}
+	o.run.has = &inventory{points: []Point{newest}, pieces: map[int64][]piece{}}
+	return o
+}
+
+// add adds pieces that should have some bytes, and whose objects have the given content.
+func (o *olderPieces) add(count int, data, content []byte) (last piece) {
+	sum := Sum(data)
+	for range count {
+		last = newPiece("c1", o.end, o.end+int64(len(data)), sum)
+		o.objects[last.Name], o.end = content, last.end()
+		o.run.has.add(last)
+	}
+	return last
+}
+
+// check returns the objects that one check reads.
+func (o *olderPieces) check(t *testing.T) []string {
+	t.Helper()
+	reads := o.watch("get", "")
+	o.verifier.check(t.Context(), o.run, 0)
+	must(t, o.verifier.err)
+	return reads()
+}
+
+func TestACheckOfOlderPiecesEndsAfter16MiB(t *testing.T) {
+	o, data := newOlderPieces(), bytes.Repeat([]byte{1}, 1<<20)
+	o.add(17, data, data)
+	for _, want := range []int{16, 1} {
+		if reads := o.check(t); len(reads) != want {
+			t.Errorf("%d objects were read, want %d", len(reads), want)
+		}
+	}
+}
+
+func TestOlderPiecesOfZerosCostNoBytes(t *testing.T) {
+	o := newOlderPieces()
+	o.add(17, make([]byte, 1<<20), nil)
+	if reads := o.check(t); len(reads) != 17 || len(o.run.ledger.Damaged) > 0 {
+		t.Errorf("%d objects were read, and %q are damaged", len(reads), o.run.ledger.Damaged)
+	}
+}
+
+// The repaired object is longer than the piece, as a linked segment of an earlier release may be.
+func TestALargeOlderPieceIsDamagedUntilAllItsPartsAreRight(t *testing.T) {
+	o, content := newOlderPieces(), make([]byte, readBytes+2)
+	content[0] = 1
+	p := o.add(1, content[:readBytes+1], content[:readBytes])
+	wantDamaged := func(when string, want ...string) {
+		t.Helper()
+		o.check(t)
+		if got := o.run.ledger.Damaged; !slices.Equal(got, want) {
+			t.Fatalf("%s, %q are damaged", when, got)
+		}
+	}
+	wantDamaged("after the first part")
+	wantDamaged("after the missing part", p.Name)
+	o.objects[p.Name] = content
+	wantDamaged("after the first part of the repaired object", p.Name)
+	wantDamaged("after its last part")
+}
+
+func TestTheLedgerNamesABoundedNumberOfDamagedObjects(t *testing.T) {
+	o := newOlderPieces()
+	o.add(mostDamaged+1, []byte{1}, []byte{2})
+	o.check(t)
+	o.check(t)
+	if got := len(o.run.ledger.Damaged); got != mostDamaged {
+		t.Errorf("the ledger names %d objects", got)
+	}
+	clear(o.run.has.pieces)
+	if reads := o.check(t); len(reads) > 0 || len(o.run.ledger.Damaged) > 0 {
+		t.Errorf("after their deletion, %q were read and %q are damaged", reads, o.run.ledger.Damaged)
+	}
+}
+
+func TestAPassSkipsTheObjectsThatWerePrunedMeanwhile(t *testing.T) {
+	o := newOlderPieces()
+	o.add(readObjects+1, []byte{1}, []byte{1})
+	o.check(t)
+	clear(o.run.has.pieces)
+	if reads := o.check(t); len(reads) > 0 {
+		t.Errorf("%q were read", reads)
+	}
+}
+
+// Each plan begins with the damaged object by the toss of a coin, so 64 plans are enough.
+func TestADamagedObjectIsReadAgainBeforeThePassEnds(t *testing.T) {
+	o := newOlderPieces()
+	damaged, other := o.add(1, []byte{1}, []byte{2}), o.add(1, []byte{1}, []byte{1})
+	o.run.ledger.Damaged, o.verifier.unread = []string{damaged.Name}, []string{other.Name}
+	for range 64 {
+		o.verifier.plan(o.run)
+	}
+	if next := o.verifier.unread[0]; next != damaged.Name {
+		t.Errorf("the next object is %s", next)
+	}
+}
+
+// A list does not show this loss, since a former generation has other bytes in the range of the piece.
+func TestAnOlderRestorePointIsComparedWithTheListBesideAFormerGeneration(t *testing.T) {
+	c, to := newCluster(), newMemory()
+	c.grow(0, 100)
+	write(t, &Transfer{From: c, To: to})
+	c = newCluster()
+	c.id = "c1-2-ab"
+	c.grow(0, 100)
+	run := &Transfer{From: c, To: to}
+	m := write(t, run)
+	object := int64(len(to.objects[m.Snapshot.Name]))
+	wantRead := func(when string, wantSize int64, want error) {
+		t.Helper()
+		must(t, run.survey(t.Context()))
+		if size, err := run.readOlderPoint(t.Context(), m.Snapshot.Name); size != wantSize || !errors.Is(err, want) {
+			t.Errorf("%s, the check costs %d bytes and gives %v, want %d and %v", when, size, err, wantSize, want)
+		}
+	}
+	wantRead("with its piece", object+m.Snapshot.Length, nil)
+	to.hide(m.Segments[0].Name)
+	wantRead("without its piece", object+m.Snapshot.Length, errBackup)
+	to.hide("c1_")
+	wantRead("in a target with one generation", object, nil)
 }

@@ -107,3 +107,16 @@ func FuzzPoint(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyADamagedManifestIsPassedOverBesideRestorePoints(t *testing.T) {
+	c, to := newCluster(), newMemory()
+	daily(t, 1, c, to, true, nil)
+	must(t, to.Put(t.Context(), ManifestFile, []byte("damaged")))
+	if points, err := Points(t.Context(), to); len(points) != 1 || err != nil {
+		t.Errorf("beside a damaged manifest: %+v, %v", points, err)
+	}
+	to.refuse("get", ManifestFile)
+	if points, err := Points(t.Context(), to); !errors.Is(err, errFault) {
+		t.Errorf("beside a manifest that cannot be read: %+v, %v", points, err)
+	}
+}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -160,5 +161,108 @@ func TestACommandPrunesWhereNoLeaderWrites(t *testing.T) {
 	daily(t, 3, c, to, true, new(0*day))
 	if after := len(to.names(pieceDir)); after != before {
 		t.Errorf("a place that the leader has left grows from %d to %d pieces", before, after)
+	}
+}
+
+func TestAWriterNeverPrunesItsPresentRestorePoint(t *testing.T) {
+	c, to := newCluster(), newMemory()
+	run := &Transfer{From: c, To: to, Manual: true}
+	write(t, run)
+	c.grow(0, 100)
+	write(t, &Transfer{From: c, To: to, Manual: true})
+	must(t, run.survey(t.Context()))
+	if pruned, err := run.Prune(t.Context(), 0); pruned != (Pruned{}) || err != nil {
+		t.Errorf("%+v was pruned, %v", pruned, err)
+	}
+}
+
+func TestTheLogOfTheKeptRestorePointsBeginsWithTheLowest(t *testing.T) {
+	points := []Point{{LogMin: 10}, {LogMin: 20}, {LogMin: 30}, {LogMin: 40}}
+	if got := lowestKept(points, []Point{points[0], points[2]}); got != 20 {
+		t.Errorf("it begins at %d, want 20", got)
+	}
+}
+
+func TestExpiredPiecesAreDeletedOnceAndInOrder(t *testing.T) {
+	c, to := newCluster(), newMemory()
+	run := &Transfer{From: c, To: to, Manual: true}
+	c.grow(0, 20*int(c.segment))
+	write(t, run)
+	pieces, first := to.names(pieceDir), c.log[:c.segment]
+	deleted := to.watch("delete", pieceDir)
+	wantPruned := func(want Pruned, wantPieces ...string) {
+		t.Helper()
+		c.turnOver(day)
+		m, pruned := add(t, run, 0)
+		wantHolds(t, m)
+		if got := deleted(); pruned != want || !slices.Equal(got, wantPieces) {
+			t.Errorf("%+v was pruned with %q, want %+v with %q", pruned, got, want, wantPieces)
+		}
+	}
+	wantPruned(Pruned{1, 20 * c.segment}, pieces...)
+	wantPruned(Pruned{1, c.segment}, to.names(pieceDir)...)
+
+	// Facts-Only: an operator is copying an old backup back.
+	must(t, to.Put(t.Context(), pieces[0], first))
+	must(t, run.survey(t.Context()))
+	c.grow(day, 0)
+	add(t, run, 0)
+	if got := deleted(); len(got) > 0 {
+		t.Errorf("%q were deleted again", got)
+	}
+}
+
+func TestPruningListsNothingUnlessAPieceHasExpired(t *testing.T) {
+	c, to := newCluster(), newMemory()
+	run := &Transfer{From: c, To: to}
+	write(t, run)
+	lists := to.watch("list", "")
+	c.grow(day, 100)
+	_, pruned := add(t, run, 0)
+	if got := lists(); pruned != (Pruned{Points: 1}) || len(got) > 0 {
+		t.Errorf("%+v was pruned, and %q were listed", pruned, got)
+	}
+}
+
+func TestAClonesRestorePointThatPruningHasListedStopsTheWriter(t *testing.T) {
+	c, to := newCluster(), newMemory()
+	run := &Transfer{From: c, To: to}
+	for range 2 {
+		c.turnOver(day)
+		write(t, run)
+	}
+	clone := c.snapshot()
+	clone.grow(0, 100)
+	write(t, &Transfer{From: clone, To: to})
+	_, err := run.Prune(t.Context(), 0)
+	must(t, err)
+	c.grow(0, 100)
+	if _, err := run.Run(t.Context()); !isConflict(err) {
+		t.Errorf("the next restore point gives %v", err)
+	}
+}
+
+func TestTheFirstSmallPieceOfALaterSegmentIsReplaced(t *testing.T) {
+	c, to := newCluster(), newMemory()
+	run := &Transfer{From: c, To: to}
+	for _, size := range []int{4096 + 100, 4096 - 100} {
+		c.grow(time.Second, size)
+		add(t, run, day)
+	}
+	if pieces := to.names(pieceDir); len(pieces) != 2 || len(allWhole(t, to, c)) != 2 {
+		t.Errorf("the pieces of two segments are %q", pieces)
+	}
+}
+
+func TestAnUnfinishedFileStaysLongerByTheErrorOfTheClock(t *testing.T) {
+	for age, kept := range map[time.Duration]bool{day + time.Hour: true, day + time.Hour + time.Second: false} {
+		c, to := newCluster(), objects.Folder(t.TempDir())
+		file := to.Where(write(t, &Transfer{From: c, To: to}).Snapshot.Name + objects.Unfinished)
+		must(t, os.WriteFile(file, nil, 0o600))
+		must(t, os.Chtimes(file, time.Time{}, c.now.Add(-age)))
+		add(t, &Transfer{From: c, To: to, ClockError: time.Hour}, day)
+		if _, err := os.Stat(file); (err == nil) != kept {
+			t.Errorf("a file of the age %v gives the error %v", age, err)
+		}
 	}
 }

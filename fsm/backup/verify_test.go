@@ -75,3 +75,18 @@ func TestChecksAreBoundedAndCoverAllPieces(t *testing.T) {
 		}
 	})
 }
+
+func TestACheckOfTheNewestRestorePointEndsAfter16MiB(t *testing.T) {
+	c, to := newCluster(), newMemory()
+	c.segment, c.log = 1<<20, make([]byte, 17<<20)
+	run := &Transfer{From: c, To: to}
+	write(t, run)
+	var v verifier
+	reads := to.watch("get", pieceDir)
+	for _, want := range []int{16, 1} {
+		must(t, v.check(t.Context(), run))
+		if got := len(reads()); got != want {
+			t.Errorf("%d pieces were read, want %d", got, want)
+		}
+	}
+}
