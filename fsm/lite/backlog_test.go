@@ -96,3 +96,59 @@ func TestTheBacklogDoesNotWaitForAnIndexThatFails(t *testing.T) {
 		n.want("messages", b.Messages(), 2)
 	})
 }
+
+func TestTheBacklogLeavesOutTheDeliveriesOfOtherConsumerGroups(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		other := lite.Change{Member: member("y"), Action: command.LiteAdd, Names: numbered(20)}
+		other.Subscription = n.bindAnother("other")
+		n.check(n.Lite.Subscribe(n.t.Context(), other))
+		n.sendToEach(other.Names)
+		synctest.Wait()
+		n.receive("x", func(r *pop.Request) { r.Max = 12 })
+		held := n.receive("y", func(r *pop.Request) { r.Group = other.Group }).handles
+		n.want("messages of the other consumer group", len(held), 20)
+		n.want("messages in flight", n.backlog().InFlight, 12)
+	})
+}
+
+func TestALaterCountReachesTheTrimmedNamesThatAnEarlierCountHasLeftOut(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		names := numbered(2001) // One count reads 2,000 of them.
+		n.sendToEach(names)
+		floor := n.raft.Store.PublishedEnd()
+		n.sendToEach(append(names, names...))
+		synctest.Wait()
+		n.raft.Tables.Lite.RaiseFloor(parent, floor)
+		n.want("the first count, with one message that is gone", n.backlog().Messages(), 2*2001+1)
+		n.want("the second count", n.backlog().Messages(), 2*2001)
+	})
+}
+
+func TestTheBacklogTakesTheTimeOfTheLastMessageIfItNeedNotOrCannotRead(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		first := n.sendLater("a0")
+		s, d := n.onDisk()
+		counts := func(messages, oldest int64) {
+			n.t.Helper()
+			b, err := s.Backlog(n.t.Context(), agents)
+			n.check(err)
+			n.want("the backlog", b.Others, lite.Waiting{Names: 1, Messages: messages, OldestMillis: oldest})
+		}
+		d.beforeNextRead(func() { n.t.Error("the count has read the only message of a name") })
+		counts(1, first)
+		d.failWith(nil)
+		last := n.sendLater("a1")
+		counts(2, first)
+		d.failWith(errDisk)
+		counts(2, last)
+	})
+}
+
+func TestACountIsRefusedIfTheIndexFallsBehindMeanwhile(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.send("a0", "a1")
+		s, d := n.onDisk()
+		d.beforeNextRead(n.fallBehind)
+		n.fails("the backlog", errorOf(s.Backlog(n.t.Context(), agents)), lite.ErrNotReady)
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftmq/fsm/command"
@@ -66,6 +67,42 @@ func TestAWildcardConsumerKeepsItsMessages(t *testing.T) {
 	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
 		n.send("a1")
 		held := n.expect("x", "a1@0", forAnHour)
+		time.Sleep(2 * time.Minute)
+		n.want("stale", n.ack(held...), "[false]")
+	})
+}
+
+func TestTheGracesOfSeveralNamesRunTogether(t *testing.T) {
+	run(t, command.LiteGroup{LiteExclusive: true}, func(n *node) {
+		names := numbered(10)
+		n.subscribe("x", names...)
+		n.sendToEach(names)
+		synctest.Wait()
+		n.want("messages of x", len(n.receive("x").handles), 10)
+		n.subscribe("y", names...)
+		time.Sleep(lite.Grace + 2*time.Second)
+		n.want("messages of y", len(n.receive("y").handles), 10)
+	})
+}
+
+func TestTheHolderOfAnExclusiveNameKeepsItsMessagesWhileNoOwnerIsKnown(t *testing.T) {
+	run(t, command.LiteGroup{LiteExclusive: true}, func(n *node) {
+		n.subscribe("x", "a")
+		n.send("a0")
+		held := n.expect("x", "a0@0", forAnHour)
+		n.restartFromSnapshot()
+		time.Sleep(50 * time.Second)
+		n.want("stale", n.ack(held...), "[false]")
+	})
+}
+
+func TestASubscriberMayAcknowledgeAMessageWhoseLiteTopicHasExpired(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.putParent(time.Hour)
+		n.subscribe("x", "a")
+		n.send("a0")
+		held := n.expect("x", "a0@0", forAnHour)
+		n.check(n.Lite.Expire(n.t.Context(), allAreOld))
 		time.Sleep(2 * time.Minute)
 		n.want("stale", n.ack(held...), "[false]")
 	})

@@ -2,6 +2,7 @@ package lite_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"raftmq/fsm/lite"
@@ -30,6 +31,17 @@ func TestEachMetricShowsItsOwnFigure(t *testing.T) {
 		stats.Metrics(note, note)
 		if len(raised) != 1 || raised[metric] != 1 {
 			t.Errorf("the metrics are %v, want only %s at 1", raised, metric)
+		}
+	}
+}
+
+func TestAWarningTellsAFailureFromARebuild(t *testing.T) {
+	for want, stats := range map[string]lite.Stats{
+		"cannot serve them: a bad sector": {Failure: errors.New("a bad sector"), BehindBytes: 1 << 30},
+		"has 1024 MiB of the log left":    {BehindBytes: 1 << 30},
+	} {
+		if got := stats.Warnings(false); len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("the warnings are %q, want one with %q", got, want)
 		}
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 	"raftmq/fsm/settings"
 )
 
@@ -80,8 +81,10 @@ func (n *node) commit(changes ...command.Change) {
 	n.check(n.Commit(context.Background(), changes...))
 }
 
-func (n *node) putParent(expiration time.Duration) {
-	topic := metadata.Topic{Topic: settings.NewTopic(parent)}
+func (n *node) putParent(expiration time.Duration) { n.putTopic(parent, expiration) }
+
+func (n *node) putTopic(name string, expiration time.Duration) {
+	topic := metadata.Topic{Topic: settings.NewTopic(name)}
 	topic.MessageType, topic.LiteExpiration = settings.Lite, expiration
 	n.commit(n.raft.Tables.TopicChanges(topic, 1)...)
 }
@@ -115,9 +118,13 @@ func (n *node) trySend(name, body string) error {
 }
 
 func (n *node) sendWith(props, body []byte, batch bool) error {
+	return n.sendTo(parent, props, body, batch)
+}
+
+func (n *node) sendTo(topic string, props, body []byte, batch bool) error {
 	done := make(chan error, 1)
 	m := &messaging.Send{Done: func(err error) { done <- err }, Options: messaging.SendOptions{Batch: batch}}
-	m.Message = record.Message{Topic: []byte(parent), QueueID: -1, Body: body, Properties: props}
+	m.Message = record.Message{Topic: []byte(topic), QueueID: -1, Body: body, Properties: props}
 	m.Message.BornHost = netip.MustParseAddrPort("127.0.0.1:1")
 	if err := n.Send(m); err != nil {
 		return err
@@ -267,6 +274,13 @@ func (n *node) sendUnindexed(bodies ...string) (resume func()) {
 	return resume
 }
 
+// fallBehind puts the horizon beyond the index until the test ends.
+func (n *node) fallBehind() {
+	n.t.Helper()
+	n.sendUnindexed("z")
+	n.commit(command.LiteSave{Horizon: n.raft.Store.PublishedEnd()})
+}
+
 var errDisk = errors.New("the disk fails")
 
 // disk is a store in which a test can fail or delay the index's reads.
@@ -308,4 +322,57 @@ func (n *node) onDisk() (*lite.Service, *disk) {
 	n.t.Cleanup(wg.Wait)
 	synctest.Wait()
 	return s, d
+}
+
+// beforeNextRead calls a function once, at the next read of an index.
+func (d *disk) beforeNextRead(f func()) {
+	d.onRead(func() error {
+		d.failWith(nil)
+		f()
+		return nil
+	})
+}
+
+// source is a store in which a test can watch or change the reads through the parent's queues.
+type source struct {
+	queues.Source
+	afterGet    atomic.Pointer[func(*store.GetRequest, *store.GetResult)]
+	searchFails atomic.Bool
+}
+
+func (s *source) Get(req *store.GetRequest, res *store.GetResult) {
+	s.Source.Get(req, res)
+	if f := s.afterGet.Load(); f != nil {
+		(*f)(req, res)
+	}
+}
+
+func (s *source) OffsetByTime(topic string, queueID int32, millis int64) (int64, error) {
+	if s.searchFails.Load() {
+		return 0, errDisk
+	}
+	return s.Source.OffsetByTime(topic, queueID, millis)
+}
+
+func (s *source) onGet(f func(*store.GetRequest, *store.GetResult)) { s.afterGet.Store(&f) }
+
+// countReads returns the counter of the messages that are read from now on.
+func (s *source) countReads() *atomic.Int64 {
+	messages := new(atomic.Int64)
+	s.onGet(func(_ *store.GetRequest, res *store.GetResult) { messages.Add(int64(res.Count)) })
+	return messages
+}
+
+// withhold replaces the messages of a result with a status.
+func withhold(req *store.GetRequest, res *store.GetResult, status store.GetStatus) {
+	first, end := res.MinOffset, res.MaxOffset
+	res.Release()
+	res.Status, res.MinOffset, res.NextBeginOffset, res.MaxOffset = status, first, req.Offset, end
+}
+
+// restartOnSource restarts the node with a source.
+func (n *node) restartOnSource() *source {
+	s := &source{Source: n.raft.Store}
+	n.restart(func() { n.changes = append(n.changes, func(cfg *messaging.Config) { cfg.Source = s }) })
+	return s
 }

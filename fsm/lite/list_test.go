@@ -85,6 +85,7 @@ func TestAReaderWithoutAConsumerGroupChoosesItsStart(t *testing.T) {
 			}
 			n.want(fmt.Sprint(c), offsets, c.want)
 			n.want("the lite topic exists", stream.ID != 0, c.name == "a")
+			n.want("its first offset is not above that of a1", stream.First <= 1, true)
 		}
 		_, _, err := n.Lite.Messages(n.t.Context(), parent, "a b", lite.Start{}, 1)
 		n.fails("a bad name", err, lite.ErrName)

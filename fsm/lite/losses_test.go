@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/lite"
@@ -168,13 +169,15 @@ func TestTheNameThatGetsTheRowOfAnExpiredNameReachesOnlyItsSubscriber(t *testing
 	})
 }
 
-func (n *node) bindAnother(name string) inflight.Subscription {
+func (n *node) bindAnother(name string) inflight.Subscription { return n.bindTo(parent, name) }
+
+func (n *node) bindTo(topic, name string) inflight.Subscription {
 	g := metadata.Group{GroupConfig: command.DefaultGroup(name)}
-	g.LiteParent = parent
+	g.LiteParent = topic
 	changes, err := n.raft.Tables.GroupChanges(g, 1)
 	n.check(err)
 	n.commit(changes...)
-	return inflight.Subscription{Topic: parent, Group: name}
+	return inflight.Subscription{Topic: topic, Group: name}
 }
 
 func TestEachConsumerGroupLosesOnlyWhatItHasNotFinished(t *testing.T) {
@@ -275,5 +278,130 @@ func TestANameThatGrowsDuringASlowExpiryStays(t *testing.T) {
 		n.expect("x", "a1@1 a2@2")
 		n.want("expired names", s.Stats().Expired, 0)
 		n.want("commands", n.raft.Kinds[command.KindLiteEnd].Load(), 0)
+	})
+}
+
+// sendInTopic creates a further parent topic, and sends it a message.
+func (n *node) sendInTopic(topic string, expiration time.Duration) {
+	n.t.Helper()
+	n.putTopic(topic, expiration)
+	n.check(n.sendTo(topic, record.AppendProperty(nil, record.PropertyLiteTopic, "a"), []byte("m"), false))
+}
+
+func TestEachParentFollowsItsOwnExpiration(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		want := map[string]int{}
+		for _, name := range numbered(6) {
+			n.sendInTopic("lasting-"+name, 0)
+			n.sendInTopic("expiring-"+name, time.Hour)
+			want["lasting-"+name] = 1
+		}
+		synctest.Wait()
+		n.check(n.Lite.Expire(n.t.Context(), allAreOld))
+		synctest.Wait()
+		n.want("names by parent", n.Lite.Counts(), want)
+	})
+}
+
+func TestAMessageThatArrivesAfterTheAgesWereTakenIsNotOld(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		n.putParent(time.Hour)
+		n.send("a0")
+		synctest.Wait()
+		n.check(n.Lite.Expire(n.t.Context(), func(age time.Duration) func(store.Stamp) bool {
+			n.send("b0")
+			synctest.Wait()
+			return allAreOld(age)
+		}))
+		n.expect("x", "b0@0")
+	})
+}
+
+func TestANameThatHasLostNothingExpiresWithoutARead(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.putParent(time.Hour)
+		n.sendAndHide("a0", "b0 b1")
+		s, d := n.onDisk()
+		d.failWith(errDisk)
+		n.check(s.Expire(n.t.Context(), allAreOld))
+		n.want("expired messages", n.backlog().Expired, 2)
+	})
+}
+
+// unreadBelow counts the losses if all floors rose to a position.
+func (n *node) unreadBelow(to int64) ([]command.Loss, error) {
+	return n.Lite.Unread(0, func(string) int64 { return to })
+}
+
+func TestLossesAreCountedBehindAParentWithoutMessages(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.putTopic("empty", 0)
+		n.bindTo("empty", "idle")
+		n.send("a0")
+		losses, err := n.unreadBelow(n.raft.Store.PublishedEnd())
+		n.check(err)
+		n.want("losses", losses, []command.Loss{{Group: group, Topic: parent, ByDisk: 1}})
+	})
+}
+
+func TestAFloorThatStaysDoesNotWaitForTheIndex(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.sendAndHide("a0", "a1")
+		n.fallBehind()
+		floor, _ := n.raft.Tables.Lite.Floor(parent)
+		losses, err := n.unreadBelow(floor)
+		n.check(err)
+		n.want("losses", losses, "[]")
+	})
+}
+
+func TestNoMessageIsReadForLossesUnlessAConsumerGroupLagsBelowTheNewFloor(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		reads := n.restartOnSource().countReads()
+		n.send("a0")
+		to := n.raft.Store.PublishedEnd()
+		n.send("b0")
+		n.reset("a", lite.FromEnd, 0)
+		losses, err := n.unreadBelow(to)
+		n.check(err)
+		n.want("losses and read messages", []any{losses, reads.Load()}, "[[] 0]")
+	})
+}
+
+func TestLossesReadOnlyTheRangeBetweenTheFloors(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		src := n.restartOnSource()
+		var ends []int64
+		for _, count := range []int{10, 40, 10} {
+			for range count {
+				n.sendKeyed("a", messaging.SendOptions{}) // All of them go to the first queue.
+			}
+			ends = append(ends, n.raft.Store.PublishedEnd())
+		}
+		n.raft.Tables.Lite.RaiseFloor(parent, ends[0])
+		reads := src.countReads()
+		losses, err := n.unreadBelow(ends[1])
+		n.check(err)
+		n.want("losses", losses, []command.Loss{{Group: group, Topic: parent, ByDisk: 40}})
+		n.want("read messages", reads.Load(), 40)
+	})
+}
+
+func TestLossesAreNotGuessedIfTheirCountIsHeldUp(t *testing.T) {
+	t.Run("a read makes no progress", func(t *testing.T) {
+		run(t, command.LiteGroup{}, func(n *node) {
+			n.send("a0")
+			n.restartOnSource().onGet(func(req *store.GetRequest, res *store.GetResult) {
+				withhold(req, res, store.NoMatchedMessage)
+			})
+			n.fails("the count", errorOf(n.unreadBelow(n.raft.Store.PublishedEnd())), queues.ErrNotYet)
+		})
+	})
+	t.Run("the index falls behind", func(t *testing.T) {
+		run(t, command.LiteGroup{}, func(n *node) {
+			n.send("a0")
+			n.restartOnSource().onGet(func(*store.GetRequest, *store.GetResult) { n.fallBehind() })
+			n.fails("the count", errorOf(n.unreadBelow(n.raft.Store.PublishedEnd())), lite.ErrNotReady)
+		})
 	})
 }

@@ -47,3 +47,11 @@ func TestANotificationWaitsUntilItsClientMayHoldMore(t *testing.T) {
 		n.want("it has come soon", time.Since(began) < 200*time.Millisecond, true)
 	}, func(cfg *messaging.Config) { cfg.MaxUnfinished = pop.MaxMessages })
 }
+
+func TestANotificationEndsWithItsWaitingTime(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		began := time.Now()
+		n.want("found", n.notify("x", 100*time.Millisecond), false)
+		n.want("the wait", time.Since(began), "100ms")
+	})
+}

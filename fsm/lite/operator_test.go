@@ -150,6 +150,7 @@ func TestAQuotaLimitsNames(t *testing.T) {
 		use := n.Quotas.Measure(n.t.Context()).Quotas[1]
 		n.want("names and refusals", []int64{use.LiteTopics, use.Refused}, "[2 1]")
 		n.want("names in the report", n.Quotas.Report()["sess*"].LiteTopics, 2)
+		n.want("refusals in the node's figures", n.Lite.Stats().Refused, 1)
 	})
 }
 
@@ -209,6 +210,7 @@ func TestWarnings(t *testing.T) {
 		leader, follower int
 	}{
 		"behind for a moment": {lite.Stats{BehindBytes: 1000}, 0, 0},
+		"behind by 16 MiB":    {lite.Stats{BehindBytes: 16 << 20}, 0, 0},
 		"rebuilding":          {lite.Stats{BehindBytes: 1 << 30}, 1, 1},
 		"failing":             {lite.Stats{Ready: true, Failure: errors.New("damage")}, 1, 1},
 		"below the limit":     {lite.Stats{Names: 79, MaxNames: 100}, 0, 0},
@@ -226,9 +228,7 @@ type underRepair struct{ queues.Source }
 
 func (s underRepair) Get(req *store.GetRequest, res *store.GetResult) {
 	s.Source.Get(req, res)
-	first, end := res.MinOffset, res.MaxOffset
-	res.Release()
-	res.Status, res.MinOffset, res.NextBeginOffset, res.MaxOffset = store.OffsetFoundNull, first, req.Offset, end
+	withhold(req, res, store.OffsetFoundNull)
 }
 
 func TestAListDoesNotHideAMessageThatIsUnderRepair(t *testing.T) {

@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/lite"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/pop"
 )
@@ -199,4 +202,105 @@ func TestNoLiteTopicHasASecondTurnWhileAnotherWaitsForItsFirst(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAWaitingCallThatTakesNothingPassesItsWakeUpOn(t *testing.T) {
+	for name, first := range map[string]func(*node){
+		"a notification": func(n *node) {
+			_, _ = n.Lite.Notify(n.t.Context(), request("x", time.Minute), "")
+		},
+		"a receive that is refused at its second check": func(n *node) {
+			req := request("x", time.Minute)
+			var refusal error
+			req.Check = func() (err error) {
+				err, refusal = refusal, errDisk
+				return err
+			}
+			_, _ = n.Lite.Receive(n.t.Context(), req, "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+				synctest.Wait()
+				go first(n)
+				synctest.Wait()
+				got := make(chan delivery, 1)
+				go func() { got <- n.receive("y", func(r *pop.Request) { r.Wait = time.Minute }) }()
+				synctest.Wait()
+				n.send("a0")
+				synctest.Wait()
+				n.want("batches without a pause", len(got), 1)
+				n.want("the batch", <-got, "a0@0")
+			})
+		})
+	}
+}
+
+func TestAClientThatHoldsAWholeBatchGetsMoreSoonAfterItHasLostMessages(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		n.sendToEach(numbered(2 * pop.MaxMessages))
+		synctest.Wait()
+		n.receive("y", forAnHour)
+		n.want("the first batch", len(n.receive("x").handles), pop.MaxMessages)
+		began := time.Now()
+		again := n.receive("x", func(r *pop.Request) { r.Wait = time.Minute })
+		n.want("the batch after the deadline", len(again.handles), pop.MaxMessages)
+		n.want("it has come soon", time.Since(began) < invisible+time.Second, true)
+	}, func(cfg *messaging.Config) { cfg.MaxUnfinished = pop.MaxMessages })
+}
+
+func TestAReceiveWithoutAWaitingTimeRepeatsAnOutdatedTakeSixteenTimes(t *testing.T) {
+	for resets, want := range map[int64]string{15: "m@15", 16: ""} {
+		t.Run(fmt.Sprint(resets, " resets"), func(t *testing.T) {
+			run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+				n.sendToEach(slices.Repeat([]string{"a"}, 20))
+				reads := int64(0)
+				n.restartOnSource().onGet(func(*store.GetRequest, *store.GetResult) {
+					reads++
+					if reads <= resets {
+						n.reset("a", lite.FromOffset, reads)
+						synctest.Wait() // The event of the reset arrives while the receive has its claim.
+					}
+				})
+				n.expect("x", want, func(r *pop.Request) { r.Max, r.Wait = 1, 0 })
+				n.want("takes", reads, 16)
+			})
+		})
+	}
+}
+
+func TestAnUnreadableLiteTopicRestsForASecondAndDelaysNoOther(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		n.send("a0", "b0")
+		src := n.restartOnSource()
+		src.onGet(func(req *store.GetRequest, res *store.GetResult) {
+			src.afterGet.Store(nil)
+			withhold(req, res, store.OffsetFoundNull)
+		})
+		began := time.Now()
+		n.expect("x", "b0@0")
+		n.expect("x", "a0@0", func(r *pop.Request) { r.Wait = 5 * time.Second })
+		n.want("the rest", time.Since(began), "1s")
+	})
+}
+
+func TestAReceiveReadsNoNameThatItsClientHasGivenUp(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		reads := n.restartOnSource().countReads()
+		n.subscribe("x", "a")
+		n.send("a0")
+		n.want("the name is in the line", n.notify("x", 0), true)
+		n.check(n.tryChange("x", command.LiteRemove, "a"))
+		n.expect("x", "")
+		n.want("read messages", reads.Load(), 0)
+	})
+}
+
+func TestADeadLetterBetweenTwoMessagesDoesNotShortenTheirNextBatch(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		n.send("a0", "a1", "a2")
+		n.check(n.Pop.DeadLetter(n.t.Context(), group, parent, n.expect("x", "a0@0 a1@1 a2@2")[1]))
+		time.Sleep(invisible + time.Second)
+		n.expect("x", "a0@0#2 a2@2#2", func(r *pop.Request) { r.Max = 2 })
+	})
 }

@@ -3,11 +3,15 @@ package lite_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/lite"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 	"raftmq/fsm/raftnode"
 )
 
@@ -78,5 +82,41 @@ func TestARefusedResetMovesNothing(t *testing.T) {
 			n.fails(fmt.Sprint(c), errorOf(s.Reset(n.t.Context(), c.of, c.name, c.to, false)), c.want)
 		}
 		n.want("messages", n.backlog().Messages(), 3)
+	})
+}
+
+func TestAResetToATimeFindsItsPlaceWithinAQueue(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		src := n.restartOnSource()
+		var times []int64
+		for range 3 {
+			time.Sleep(time.Second)
+			times = append(times, time.Now().UnixMilli())
+			n.sendKeyed("a", messaging.SendOptions{}) // All of them go to the first queue.
+		}
+		reads := src.countReads()
+		n.want("to the second message", n.reset("a", lite.FromTime, times[1]), lite.Moved{Names: 1, Skipped: 1})
+		n.want("read messages", reads.Load(), 1)
+		src.onGet(func(req *store.GetRequest, res *store.GetResult) { withhold(req, res, store.OffsetFoundNull) })
+		last := lite.Start{From: lite.FromTime, Value: times[2]}
+		n.fails("to damage", errorOf(n.Lite.Reset(n.t.Context(), agents, "a", last, false)), queues.ErrNotYet)
+		n.want("to the future", n.reset("a", lite.FromTime, times[2]+1), lite.Moved{Names: 1, Skipped: 2})
+		src.afterGet.Store(nil)
+		src.searchFails.Store(true)
+		n.fails("with a failed search", errorOf(n.Lite.Reset(n.t.Context(), agents, "a", last, false)), errDisk)
+		n.want("messages", n.backlog().Messages(), 0)
+	})
+}
+
+func TestAResetLeavesOutANameThatIsGoneMeanwhile(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.sendAndHide("a0", "a1 b0")
+		floor := n.raft.Store.PublishedEnd()
+		n.send("a2")
+		s, d := n.onDisk()
+		d.beforeNextRead(func() { n.raft.Tables.Lite.RaiseFloor(parent, floor) })
+		moved, err := s.Reset(n.t.Context(), agents, "", lite.Start{From: lite.FromEnd}, false)
+		n.check(err)
+		n.want("the reset", moved, lite.Moved{Names: 1, Skipped: 2})
 	})
 }

@@ -52,3 +52,17 @@ func TestAHandoverAfterARestartOfAllNodesTakesSeconds(t *testing.T) {
 		})
 	}
 }
+
+func TestAnEvictedClientGetsItsNameBackIfTheOwnerDoesNotReturnAfterARestart(t *testing.T) {
+	run(t, command.LiteGroup{LiteExclusive: true}, func(n *node) {
+		n.subscribe("x", "a")
+		n.subscribe("y", "a")
+		n.restartFromSnapshot()
+		time.Sleep(40*time.Second - time.Millisecond)
+		n.check(n.tryChange("x", command.LiteReplace, "a"))
+		n.want("while the owner may repeat its set", n.raft.Tables.LiteSets.Names(member("x")), "[]")
+		time.Sleep(time.Millisecond)
+		n.check(n.tryChange("x", command.LiteReplace, "a"))
+		n.want("afterwards", n.raft.Tables.LiteSets.Names(member("x")), "[a]")
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/lite"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/pop/inflight"
 )
 
 func (n *node) refused(err error, want messaging.Reason) {
@@ -198,5 +200,77 @@ func TestEachRequestToRepublishRepeatsEachSetOnce(t *testing.T) {
 		republishes(2)
 		n.check(n.tryChange("x", command.LiteRemove, "a", "b"))
 		republishes(1)
+	})
+}
+
+func TestARefusalNamesTheBindingOfTheConsumerGroup(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		for want, of := range map[string]inflight.Subscription{
+			"plain has no lite-parent":                       {Topic: parent, Group: "plain"},
+			"agents has the lite-parent sessions, not other": {Topic: "other", Group: group},
+		} {
+			n.want("the refusal", errorOf(n.Lite.Binding(of)), lite.ErrBinding.Error()+": "+want)
+		}
+	})
+}
+
+func TestASubscriptionThatMovesNoOffsetCostsNoReset(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.send("a0")
+		n.subscribe("x", "a")
+		change := lite.Change{Member: member("x"), Action: command.LiteAdd, Names: []string{"unknown"}}
+		change.Start = lite.Start{From: lite.FromEnd}
+		n.check(n.Pop.SubscribeLite(n.t.Context(), change))
+		n.want("resets", n.raft.Kinds[command.KindLiteReset].Load(), 0)
+	})
+}
+
+func TestOnlyAnAdditionInAnExclusiveGroupEvicts(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.subscribe("x", "a", "b")
+		n.subscribe("y", "a")
+		n.bind(command.LiteGroup{LiteExclusive: true})
+		n.check(n.tryChange("y", command.LiteRemove, "b"))
+		n.want("evicted members", n.raft.Tables.LiteSets.EvictedMembers(), "[]")
+	})
+}
+
+func TestAnEvictionLastsForAsLongAsItsClientListsTheName(t *testing.T) {
+	run(t, command.LiteGroup{LiteExclusive: true}, func(n *node) {
+		evicted := func() []string { return n.raft.Tables.LiteSets.EvictedNames(member("x")) }
+		n.subscribe("x", "a", "b")
+		n.subscribe("y", "a")
+		n.Lite.Republish()
+		time.Sleep(time.Second)
+		n.want("after the leader has repeated the set", evicted(), "[a]")
+		n.check(n.tryChange("x", command.LiteReplace, "a", "b", "c"))
+		n.want("after a set with the name", evicted(), "[a]")
+		n.check(n.tryChange("x", command.LiteReplace, "b", "c"))
+		n.want("after a set without the name", evicted(), "[]")
+	})
+}
+
+func TestALoweredLimitOfSubscriptionsRefusesOnlyGrowth(t *testing.T) {
+	var limit atomic.Int64
+	limit.Store(3)
+	run(t, command.LiteGroup{LiteExclusive: true}, func(n *node) {
+		n.subscribe("x", "a", "b", "c")
+		limit.Store(1)
+		n.refused(n.tryChange("y", command.LiteAdd, "d"), messaging.ErrLiteSubscriptionLimit)
+		n.subscribe("y", "a")
+		n.check(n.tryChange("x", command.LiteRemove, "b"))
+		n.want("subscriptions", n.Lite.Stats().Subscriptions, 2)
+	}, func(cfg *messaging.Config) { cfg.MaxLiteTopics = func() int { return int(limit.Load()) } })
+}
+
+func TestANewLeaderGivesEachClientThreeMinutes(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.subscribe("x", "a")
+		time.Sleep(2 * time.Minute)
+		n.restart(func() {})
+		time.Sleep(3*time.Minute + time.Second)
+		n.want("subscriptions after three minutes", n.Lite.Stats().Subscriptions, 1)
+		time.Sleep(5 * time.Second)
+		n.want("subscriptions after the next look", n.Lite.Stats().Subscriptions, 0)
 	})
 }
