@@ -79,13 +79,16 @@ func (x index) note(note record.LiteNote) {
 }
 
 func (x index) send(names ...string) []byte {
+	return sendWith(names, func(name []byte) Hint { return Hint{x.to, x.tails[string(name)]} })
+}
+
+func sendWith(names []string, hint func(name []byte) Hint) []byte {
 	b, start := command.BeginAppend(nil)
 	host := netip.MustParseAddrPort("127.0.0.1:1")
 	for _, name := range names {
 		props := record.AppendEmptyLiteLink(record.AppendProperty(nil, record.PropertyLiteTopic, name))
 		b = record.Append(b, &record.Message{Topic: []byte("T"), Properties: props, BornHost: host, StoreHost: host})
 	}
-	hint := func(name []byte) Hint { return Hint{x.to, x.tails[string(name)]} }
 	return AppendHints(command.EndAppend(b, start, len(names)), start, hint)
 }
 
@@ -100,21 +103,27 @@ func encode(c command.Change) []byte {
 	return b
 }
 
-func apply(s *State, log *modelLog, encoded []byte) error {
+func apply(s *State, log command.Log, encoded []byte) error {
 	r, err := s.Commands()[command.Kind(encoded[0])](command.Command{Payload: encoded[6:]}, log)
 	return errors.Join(r.Err, err)
 }
 
-func restored(t *testing.T, s *State) *State {
-	saved, other := s.Capture()(nil), New()
-	install, err := other.Restore(saved)
+// installSnapshot gives a state the snapshot of another state.
+func installSnapshot(t *testing.T, to, from *State) {
+	saved := from.Capture()(nil)
+	install, err := to.Restore(saved)
 	if err != nil {
 		t.Fatal(err)
 	}
 	install()
-	if !bytes.Equal(other.Capture()(nil), saved) {
+	if !bytes.Equal(to.Capture()(nil), saved) {
 		t.Fatal("the state has changed by a snapshot")
 	}
+}
+
+func restored(t *testing.T, s *State) *State {
+	other := New()
+	installSnapshot(t, other, s)
 	return other
 }
 
@@ -268,5 +277,16 @@ func TestAnEmptySectionEmptiesTheState(t *testing.T) {
 	install()
 	if _, begun := s.First(); begun || s.Rows() != 0 || s.Horizon() != 0 || s.Expired(reader) != 0 {
 		t.Errorf("the state is %x", s.Capture()(nil))
+	}
+}
+
+func TestASnapshotHasTheMomentOfItsCapture(t *testing.T) {
+	s, log := filled()
+	before, encodeLater := s.Capture()(nil), s.Capture()
+	mustApply(t, s, log, log.newest().send("a", "c"))
+	s.SetStreamOffset(reader, 1, 3)
+	s.SetStreamOffset(otherReader, 1, 1)
+	if got := encodeLater(nil); !bytes.Equal(got, before) {
+		t.Errorf("the section is %x, want %x", got, before)
 	}
 }
