@@ -70,3 +70,35 @@ func TestAnIncompleteSectionIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEvictionEndsWhenItsMemberAsksForTheNameOrGivesItUp(t *testing.T) {
+	var r Registry
+	x, y := memberOf("g", "x"), memberOf("g", "y")
+	_ = r.Apply(takeover(x, y, "a", "b"))
+	_ = r.Apply(exclusive(x, command.LiteAdd, "a"))
+	if got := fmt.Sprint(r.EvictedNames(x)); got != "[b]" {
+		t.Errorf("the evictions are %s", got)
+	}
+	_ = r.Apply(exclusive(x, command.LiteRemove, "b"))
+	if got := r.EvictedMembers(); len(got) > 0 {
+		t.Errorf("the evicted members are %v", got)
+	}
+}
+
+func TestASnapshotReplacesTheEvictionsAndDropsAllElse(t *testing.T) {
+	var r Registry
+	x, y := memberOf("g", "x"), memberOf("g", "y")
+	_ = r.Apply(exclusive(x, command.LiteAdd, "b"))
+	_ = r.Apply(takeover(x, y, "b"))
+	install, err := r.Restore([]byte(goldenSection))
+	if err != nil {
+		t.Fatal(err)
+	}
+	install()
+	if got := r.Capture()(nil); string(got) != goldenSection {
+		t.Errorf("the section is %q", got)
+	}
+	if r.Count() != 0 || len(r.Members()) != 0 || hasLeft(&r, x, "b") {
+		t.Errorf("%d subscriptions of %v are left, and the departure: %t", r.Count(), r.Members(), hasLeft(&r, x, "b"))
+	}
+}

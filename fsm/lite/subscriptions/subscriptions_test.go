@@ -59,7 +59,7 @@ func TestDropForgetsOnlyTheConsumerGroupsThatMatch(t *testing.T) {
 	r.Drop(func(topic, group string) bool { return topic == "T" && group == "dropped" })
 	for group, want := range stays {
 		x := memberOf(group, "x")
-		left := r.HasLeft(x.Subscription, inflight.HolderOf("x"), []byte("a"))
+		left := hasLeft(&r, x, "a")
 		if got := []bool{r.Has(x, []byte("b")), r.WasEvicted(x, "a"), left}; slices.Contains(got, !want) {
 			t.Errorf("%s has its subscription, eviction and departure: %v", group, got)
 		}
@@ -110,5 +110,30 @@ func TestAMemberThatReplacesAllItsNamesStays(t *testing.T) {
 	_ = r.Apply(exclusive(memberOf("g", "stranger"), command.LiteRemove, "b"))
 	if !slices.Equal(r.Members(), []Member{x}) || !slices.Equal(r.Names(x), []string{"b"}) {
 		t.Errorf("the members are %v, and x has the names %v", r.Members(), r.Names(x))
+	}
+}
+
+func TestATakeoverTellsTheFormerOwnerAndTheNewOwner(t *testing.T) {
+	var r Registry
+	var told notices
+	x, y := memberOf("g", "x"), memberOf("g", "y")
+	_ = r.Apply(exclusive(x, command.LiteAdd, "a"))
+	r.Observe(&told)
+	_ = r.Apply(takeover(x, y, "a"))
+	if got := fmt.Sprint(told); got != "[x-a y+a]" {
+		t.Errorf("the notices are %s", got)
+	}
+}
+
+func TestARemovalTakesOnlyTheNamesThatItsMemberHas(t *testing.T) {
+	var r Registry
+	x, y := memberOf("g", "x"), memberOf("g", "y")
+	_ = r.Apply(exclusive(x, command.LiteAdd, "a"))
+	_ = r.Apply(exclusive(y, command.LiteAdd, "b"))
+	_ = r.Apply(exclusive(x, command.LiteRemove, "a", "b"))
+	of := x.Subscription
+	got := fmt.Sprint(r.Count(), r.IsSubscribed(of, []byte("a")), r.IsSubscribed(of, []byte("b")))
+	if got != "1 false true" {
+		t.Errorf("the count, and whether a and b are subscribed: %s", got)
 	}
 }
