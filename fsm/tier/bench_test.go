@@ -32,9 +32,13 @@ type history struct {
 }
 
 func newHistory(tb testing.TB, segmentSize int64) history {
+	return openHistory(tb, store.Config{SegmentSize: segmentSize, ScrubRate: -1})
+}
+
+func openHistory(tb testing.TB, cfg store.Config) history {
 	settings := messagingtest.Settings()
-	settings.SegmentSize = segmentSize
-	raft := messagingtest.Open(tb, settings, store.Config{SegmentSize: segmentSize, ScrubRate: -1})
+	settings.SegmentSize = cfg.SegmentSize
+	raft := messagingtest.Open(tb, settings, cfg)
 	h := history{raft, tb, &memoryBucket{objects: map[string][]byte{}}}
 	h.must(h.Tables.RaiseLevel(command.Raise{Level: command.LevelTier}))
 	h.must(h.Tables.PutTopic(command.TopicPut{Topic: messaging.NewTopic("T", 16)}))
@@ -98,11 +102,15 @@ func denseHistory(tb testing.TB) history {
 	return h
 }
 
-func (h history) offload(to objects.Target) *command.Offload {
-	o := Offloader{Store: h.Store, Tables: h.Tables, Bucket: to}
+func (h history) offloader(to objects.Target) *Offloader {
+	o := &Offloader{Store: h.Store, Tables: h.Tables, Bucket: to}
 	o.Generation = func(context.Context, int64) (string, error) { return "c", nil }
 	o.Confirm = func(context.Context, command.TieredSegment) error { return nil }
-	offload, err := o.Offload(h.tb.Context(), 0, command.Terms{})
+	return o
+}
+
+func (h history) offload(to objects.Target) *command.Offload {
+	offload, err := h.offloader(to).Offload(h.tb.Context(), 0, command.Terms{})
 	h.must(err)
 	return offload
 }

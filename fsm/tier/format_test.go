@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 )
 
@@ -120,5 +121,30 @@ func TestABlockMustHaveExactlyTheRecordsOfItsIndex(t *testing.T) {
 		if !errors.Is(err, c.want) {
 			t.Errorf("the offsets %v in a block of %v have the result %v, want %v", c.offsets, c.queue, err, c.want)
 		}
+	}
+}
+
+func TestAFrameMustHaveItsLengthAndItsChecksum(t *testing.T) {
+	object, e := appendFrame(newEncoder(), []byte("before"), []byte("plain"))
+	packed := object[e.at:]
+	for described, want := range map[extent]error{
+		e:                           nil,
+		{e.at, e.length + 1, e.sum}: ErrDamaged,
+		{e.at, e.length, e.sum + 1}: ErrDamaged,
+	} {
+		if _, err := described.unpack(packed); !errors.Is(err, want) {
+			t.Errorf("as %+v, the frame %+v has the result %v, want %v", described, e, err, want)
+		}
+	}
+	if !e.intactIn(object) || e.intactIn(object[:len(object)-1]) {
+		t.Error("the frame must be intact in the whole object, and not in a cut object")
+	}
+}
+
+func TestABlockTakesNoMoreMemoryThanItsRecordsNeed(t *testing.T) {
+	m := record.Message{Topic: []byte("T"), Body: make([]byte, 1000), BornHost: anyHost, StoreHost: anyHost}
+	b, err := decodeBlock(place{queue: queueT, blockRef: blockRef{count: 1}}, record.Append(nil, &m))
+	if err != nil || cap(b.records) != 1 {
+		t.Errorf("the result is %v, with room for %d records", err, cap(b.records))
 	}
 }

@@ -204,3 +204,74 @@ func TestANodeWithoutABucketSaysSo(t *testing.T) {
 		t.Errorf("a segment without kept messages has the result %+v, %v", got, err)
 	}
 }
+
+func TestASegmentWaitsForTheChecksumOfTheVoters(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		a.store("T", 2, segmentSize/2)
+		if _, err := a.offloader(a.bucket).Offload(a.t.Context(), 0, command.Terms{}); !errors.Is(err, ErrNoSum) {
+			a.t.Errorf("the result is %v", err)
+		}
+	})
+}
+
+func TestNothingIsUploadedAgainUntilTheVotersCanReadTheIndex(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		a.store("T", 2, segmentSize/2)
+		a.agree()
+		o := a.offloader(a.watched)
+		for i, want := range []struct {
+			err                 error
+			puts, confirmations int
+		}{{errAway, 2, 1}, {errAway, 0, 1}, {nil, 2, 2}, {nil, 2, 1}} {
+			confirmations := 0
+			o.Confirm = func(context.Context, command.TieredSegment) error {
+				confirmations++
+				return want.err
+			}
+			_, err := o.Offload(a.t.Context(), 0, command.Terms{})
+			puts := len(a.watched.puts.take())
+			if !errors.Is(err, want.err) || puts != want.puts || confirmations != want.confirmations {
+				a.t.Errorf("attempt %d: %v, %d uploads, %d confirmations, want %+v", i, err, puts, confirmations, want)
+			}
+		}
+	})
+}
+
+func TestACheckOfAnIndexDecodesItAndHasATimeLimit(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		object, head := appendFrame(newEncoder(), nil, []byte("raftmq tier index 2\n"))
+		row := command.TieredSegment{IndexLength: uint32(head.length), IndexSum: head.sum}
+		a.bucket.objects[IndexName(row)] = object
+		if err := CheckIndex(a.t.Context(), a.bucket, row); !errors.Is(err, ErrDamaged) {
+			a.t.Errorf("an unknown format has the result %v", err)
+		}
+		a.bucket.hangs.Store(true)
+		began := time.Now()
+		err := CheckIndex(a.t.Context(), a.bucket, command.TieredSegment{IndexLength: 2 * slowestRate})
+		if !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != requestTime+2*time.Second {
+			a.t.Errorf("a hanging read ends with %v after %v", err, time.Since(began))
+		}
+	})
+}
+
+func TestAnOffloadWithoutUploadsAlsoEndsWithItsContext(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		a.store("T", 2, segmentSize/2)
+		a.agree()
+		ctx, cancel := context.WithCancel(a.t.Context())
+		cancel()
+		if _, err := a.offloader(nil).Offload(ctx, 0, command.Terms{Expired: true}); !errors.Is(err, context.Canceled) {
+			a.t.Errorf("the result is %v", err)
+		}
+	})
+}
+
+func TestAnOffloadLeavesItsSegmentFreeToBeRemoved(t *testing.T) {
+	withNode(t, 1<<20, func(t *testing.T, n *node) {
+		n.tierSegment("T")
+		time.Sleep(aWhile)
+		if n.Store.Cleaning() || n.Store.CleanedTo() != segmentSize {
+			t.Errorf("files are removed below %d; some remain: %t", n.Store.CleanedTo(), n.Store.Cleaning())
+		}
+	})
+}

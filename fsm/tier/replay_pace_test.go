@@ -56,3 +56,38 @@ func TestAReplayHasOneLaneForTwoProcessorsAndAtLeastOneLane(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyASequentialReaderWithEnoughLeadRests(t *testing.T) {
+	const passed, rest = 3000, 1000 * time.Second / pace.CopyRate
+	b := &block{records: []record.View{soleRecord(1)}}
+	b.plainBytes, b.lastPosition = 1000, segmentSize+passed
+	for grown, want := range map[int64]time.Duration{passed/replayLead - 1: rest, passed / replayLead: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			var logEnd int64
+			r, began := newReplayPace(func() int64 { return logEnd }), time.Now()
+			_, err := r.inTurn(t.Context(), 1, func() (*block, error) {
+				logEnd += grown
+				return b, nil
+			})
+			if err != nil || time.Since(began) != want {
+				t.Errorf("with %d new bytes, the result is %v after %v, want %v", grown, err, time.Since(began), want)
+			}
+			r.lanes = nil // No turn ever comes.
+			if got, err := r.inTurn(t.Context(), 0, func() (*block, error) { return b, nil }); got != b {
+				t.Errorf("a seek has the result %v", err)
+			}
+		})
+	}
+}
+
+func TestAnUnpacedSourceSeesNoGrowthOfTheLog(t *testing.T) {
+	h := newHistory(t, segmentSize)
+	h.store("T", 1, 10)
+	for _, unpaced := range []bool{false, true} {
+		s := NewSource(SourceConfig{Store: h.Store, Tables: h.Tables, Unpaced: unpaced})
+		if end := s.loader.pace.logEnd(); (end == 0) != unpaced {
+			t.Errorf("with Unpaced %t, the log ends at %d", unpaced, end)
+		}
+		s.Stop()
+	}
+}

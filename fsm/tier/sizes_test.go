@@ -1,12 +1,16 @@
 package tier
 
 import (
+	"errors"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 	"raftmq/fsm/retention"
 )
 
@@ -79,4 +83,86 @@ func TestMessagesInHolesAreNotCounted(t *testing.T) {
 			t.Errorf("there are %d messages from offset %d on, want %d", got, offset, want)
 		}
 	}
+}
+
+// sizeOf returns the size of some records.
+func sizeOf(records ...record.View) Size {
+	return Size{int64(len(records)), int64(len(slices.Concat(records...)))}
+}
+
+func (a *archive) wantSize(sizes *Sizes, topic string, want Size) {
+	a.t.Helper()
+	if got, err := sizes.Of(topic); got != want || err != nil {
+		a.t.Errorf("the size of %s is %+v, %v, want %+v", topic, got, err, want)
+	}
+}
+
+// measure asks for a size, which is not known yet, and waits for its measurement.
+func (a *archive) measure(sizes *Sizes, topic string) {
+	a.t.Helper()
+	if got, err := sizes.Of(topic); !errors.Is(err, queues.ErrFetching) {
+		a.t.Errorf("before its measurement, the size of %s is %+v, %v", topic, got, err)
+	}
+	settle()
+}
+
+func TestASizeIsEstimatedBetweenTwoMeasurements(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		for range 3 {
+			a.move(queueT)
+		}
+		sizes, sent := NewSizes(a.source(1<<20)), a.sent[queueT]
+		a.cut("T", 1)
+		a.measure(sizes, "T")
+		a.wantSize(sizes, "T", sizeOf(sent[1:]...))
+		a.cut("T", 2)
+		average := Size{1, sizeOf(sent[1:]...).Bytes / 2}
+		a.wantSize(sizes, "T", average)
+		time.Sleep(time.Until(sizes.measurement("T", 0).at.Add(measureEvery - time.Millisecond)))
+		a.wantSize(sizes, "T", average)
+		time.Sleep(time.Millisecond)
+		a.wantSize(sizes, "T", average)
+		settle()
+		a.wantSize(sizes, "T", sizeOf(sent[2]))
+	})
+}
+
+func TestExpiredQueuesAddNothingToASize(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		a.move(queueT, queueName{"T", 1}, queueName{"T", 2}, queueName{"T", 3})
+		a.cut("T", 0, 1, 1, 1)
+		sizes := NewSizes(a.source(1 << 20))
+		for range 20 { // The order of the queues is random.
+			a.wantSize(sizes, "T", sizeOf(a.sent[queueT]...))
+		}
+	})
+}
+
+func TestAQueueThatWasMeasuredEmptyHasItsExactSizeWhenItFillsAgain(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		other := queueName{"T", 1}
+		a.move(queueT, other)
+		a.move(queueT)
+		a.cut("T", 1, 1)
+		sizes := NewSizes(a.source(1 << 20))
+		a.measure(sizes, "T")
+		a.move(other)
+		a.wantSize(sizes, "T", sizeOf(a.sent[queueT][1], a.sent[other][1]))
+	})
+}
+
+func TestTheMeasurementOfATopicIsForgottenAfterItHasLeftTheTier(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		a.move(queueT, queueT, queueU, queueU)
+		a.cut("T", 1)
+		a.cut("U", 1)
+		sizes := NewSizes(a.source(1 << 20))
+		a.measure(sizes, "U")
+		a.cut("U", 2)
+		a.move(queueT)
+		a.measure(sizes, "T")
+		if _, kept := sizes.topics["T"]; !kept || len(sizes.topics) != 1 {
+			a.t.Errorf("the measurements are %v", sizes.topics)
+		}
+	})
 }

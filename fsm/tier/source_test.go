@@ -3,6 +3,7 @@ package tier
 import (
 	"errors"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"sort"
 	"sync"
@@ -197,5 +198,155 @@ func TestAReadOfABlockKeepsItsLimits(t *testing.T) {
 		if got.Count != c.want || got.Bytes != c.want*size || got.NextBeginOffset != int64(2+c.want) {
 			t.Errorf("%+v gives %d messages of %d bytes up to offset %d", c, got.Count, got.Bytes, got.NextBeginOffset)
 		}
+	}
+}
+
+func TestAReadOfABlockPassesWhatItsFiltersExclude(t *testing.T) {
+	b := &block{}
+	for offset, tag := range []string{"B", "A", "A", "B", "A"} {
+		m := record.Message{Topic: []byte("T"), QueueOffset: int64(offset), BornHost: anyHost, StoreHost: anyHost}
+		m.Properties = record.AppendProperty(nil, "TAGS", tag)
+		b.records = append(b.records, record.Append(nil, &m))
+	}
+	var got store.GetResult
+	b.scan(&store.GetRequest{
+		MaxMsgs: 9,
+		Match:   func(code int64) bool { return code == 'A' },
+		Skip:    func(v record.View) bool { return v.QueueOffset() == 2 },
+	}, &got)
+	var offsets []int64
+	for v := range got.Records {
+		offsets = append(offsets, v.QueueOffset())
+	}
+	if !slices.Equal(offsets, []int64{1, 4}) || got.NextBeginOffset != 5 {
+		t.Errorf("the read gives %v and the next offset %d", offsets, got.NextBeginOffset)
+	}
+}
+
+// withSeam gives a test three tiered messages of topic T, and two further messages in the log.
+func withSeam(t *testing.T, test func(t *testing.T, n *node)) {
+	withNode(t, 1<<20, func(t *testing.T, n *node) {
+		n.tierSegment("U")
+		n.topic("T", 1, forADay)
+		for range 3 {
+			n.send("T", 0, 1)
+			time.Sleep(time.Millisecond)
+		}
+		n.tierSegment()
+		n.send("T", 0, 2)
+		test(t, n)
+	})
+}
+
+func TestEachReadHasTheBoundsOfTheWholeQueue(t *testing.T) {
+	withSeam(t, func(t *testing.T, n *node) {
+		getOne(n.source, 1)
+		_, logEnd := n.Store.LogRange()
+		var got store.GetResult
+		defer got.Release()
+		for _, offset := range []int64{3, 2} {
+			n.source.Get(&store.GetRequest{Topic: []byte("T"), Offset: offset, MinFloor: 1}, &got)
+			if got.Status != store.Found || got.Count != 1 || got.MinOffset != 1 || got.MaxOffset != 5 {
+				t.Errorf("offset %d: %v, %d messages in [%d, %d)",
+					offset, got.Status, got.Count, got.MinOffset, got.MaxOffset)
+			}
+		}
+		if want := logEnd - n.sent[queueT][2].PhyOffset(); got.BehindBytes != want {
+			t.Errorf("the last tiered message is %d bytes behind, want %d", got.BehindBytes, want)
+		}
+	})
+}
+
+func TestNoReadIsServedWhileTheTablesAreBehindTheLog(t *testing.T) {
+	withSeam(t, func(t *testing.T, n *node) {
+		n.Tables.BehindLog.Store(true)
+		defer n.Tables.BehindLog.Store(false)
+		for _, offset := range []int64{1, 4} {
+			var got store.GetResult
+			n.source.Get(&store.GetRequest{Topic: []byte("T"), Offset: offset}, &got)
+			bounds := [...]int64{got.MinOffset, got.NextBeginOffset, got.MaxOffset}
+			if got.Status != store.OffsetFoundNull || got.Count > 0 || bounds != [...]int64{offset, offset, offset} {
+				t.Errorf("offset %d: %v, %d messages, the offsets %v", offset, got.Status, got.Count, bounds)
+			}
+			got.Release()
+		}
+		if !n.source.Replacing() {
+			t.Error("the source does not say that it is being replaced")
+		}
+	})
+}
+
+func TestPositionsAndStoreTimesNeedNoDownload(t *testing.T) {
+	withSeam(t, func(t *testing.T, n *node) {
+		sent := n.sent[queueT]
+		for offset, want := range map[int64]int64{-1: 0, 0: segmentSize, 2: segmentSize, 3: sent[3].PhyOffset(), 5: 0} {
+			if got, ok := n.source.PositionAt([]byte("T"), 0, offset); got != want || ok != (want > 0) {
+				t.Errorf("offset %d has the position %d, %t, want %d", offset, got, ok, want)
+			}
+		}
+		wantTimesFrom := func(first int) {
+			t.Helper()
+			for offset, v := range sent {
+				want := v.StoreTimestamp()
+				if offset < first {
+					want = -1
+				}
+				if got := n.source.StoreTimeAt("T", 0, int64(offset)); got != want {
+					t.Errorf("offset %d has the store time %d, want %d", offset, got, want)
+				}
+			}
+		}
+		wantTimesFrom(2)
+		settle()
+		if requests := n.source.ReadStats().Requests; requests > 0 {
+			t.Errorf("the bucket has got %d requests", requests)
+		}
+		getOne(n.source, 0)
+		wantTimesFrom(0)
+		if local, tiered := n.source.Hot(n.logMin()), n.source.Hot(n.logMin()-1); !local || tiered {
+			t.Errorf("in memory: the log's first byte %t, the tier's last byte %t", local, tiered)
+		}
+	})
+}
+
+func TestAListenerAlsoLearnsOfNewMessages(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		arrived := arrivalsAt(a.source(0))
+		a.store("T", 1, 10)
+		settle()
+		if got := arrived.take(); !slices.Equal(got, []string{"T/0 below 1"}) {
+			a.t.Errorf("the arrivals are %q", got)
+		}
+	})
+}
+
+func TestAFailingFetchIsLoggedOnceAndEndsWhenItsMessageIsGivenUp(t *testing.T) {
+	for name, ask := range map[string]func(*archive, *Source){
+		"a read": func(a *archive, s *Source) {
+			a.move(queueT) // The queue continues after the loss.
+			getOne(s, 1)
+		},
+		"a search": func(_ *archive, s *Source) { _, _ = s.OffsetAtPosition("T", 0, 2*segmentSize-1) },
+		"a lookup": func(_ *archive, s *Source) { _, _, _ = s.RecordAt(segmentSize) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withArchive(t, func(a *archive) {
+				a.move(queueT)
+				lost := a.move(queueT)
+				a.remove(IndexName(lost))
+				s := a.source(1 << 20)
+				ask(a, s)
+				settle()
+				if stats := s.ReadStats(); stats.Failing != 1 || !errors.Is(stats.Err, os.ErrNotExist) {
+					a.t.Errorf("without the index, the figures are %+v", stats)
+				}
+				a.wantLog("could not read tiered messages")
+				a.giveUp(1, 2, lost.From)
+				settle()
+				if stats := s.ReadStats(); stats.Failing != 0 {
+					a.t.Errorf("after the loss is accepted, the figures are %+v", stats)
+				}
+			})
+		})
 	}
 }

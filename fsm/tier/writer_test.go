@@ -1,16 +1,23 @@
 package tier
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"raftmq/commitlog/pace"
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/objects"
 )
 
 // store appends messages with a body of some size to queue 0 of a topic.
@@ -84,4 +91,121 @@ func TestAQueueWithAGapIsNotOffloaded(t *testing.T) {
 			t.Errorf("offset %d after offset 5 has the result %v, want %v", next, err, want)
 		}
 	}
+}
+
+// sizedRecord returns a record of queue 0 of a topic with exactly so many bytes.
+func sizedRecord(topic string, offset int64, size int) []byte {
+	m := record.Message{Topic: []byte(topic), QueueOffset: offset, BornHost: anyHost, StoreHost: anyHost}
+	m.Body = make([]byte, size-len(record.Append(nil, &m)))
+	return record.Append(nil, &m)
+}
+
+func TestATopicGetsItsOwnObjectOnlyInAWindowWhereItIsLarge(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		a.must(a.Tables.PutTopic(command.TopicPut{Topic: messaging.NewTopic("U", 1)}))
+		w := a.writerAt(0)
+		a.writeWindow(w, slices.Concat(sizedRecord("T", 0, ownBytes), sizedRecord("U", 0, 200)))
+		a.writeWindow(w, slices.Concat(sizedRecord("T", 1, 200), sizedRecord("U", 1, 200)))
+		var numbers []int
+		var unused int64
+		for _, b := range slices.Concat(w.topics["T"].queues[0].blocks, w.topics["U"].queues[0].blocks) {
+			numbers = append(numbers, b.object)
+			unused -= b.length
+		}
+		for _, data := range a.bucket.objects {
+			unused += int64(len(data))
+		}
+		if !slices.Equal(numbers, []int{0, 2, 1, 2}) || unused != 0 {
+			a.t.Errorf("the blocks are in the objects %v, which have %d other bytes", numbers, unused)
+		}
+	})
+}
+
+func TestExpiredMessagesAndRecordsOfNoQueueAreNotUploaded(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		a.move(queueT)
+		a.sent[queueT] = append(a.sent[queueT], soleRecord(1), soleRecord(2))
+		a.cut("T", 2)
+		rolledBack := record.Message{Topic: []byte("T"), QueueOffset: 7, BornHost: anyHost, StoreHost: anyHost}
+		rolledBack.SysFlag = record.SysFlagRollback
+		w := a.writerAt(segmentSize)
+		a.writeWindow(w, slices.Concat(soleRecord(1), soleRecord(2), record.Append(nil, &rolledBack)))
+		want := []command.QueuePart{{From: 2, To: 3, Bytes: int64(len(soleRecord(2)))}}
+		if got := w.offload().Kept["T"]; !slices.Equal(got, want) {
+			a.t.Errorf("kept: %+v, want %+v", got, want)
+		}
+	})
+}
+
+const oneRest = pace.Slice * time.Second / pace.CopyRate
+
+func TestAnOffloadRestsAfterEachViewAndEachBlockWhileTheLogGrows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const views, wholeBlocks = 2, 7
+		h := newHistory(t, views*viewBytes)
+		h.store("T", 2*wholeBlocks+2, blockBytes/2-len(soleRecord(0))) // The last is in the next segment.
+		h.agree()
+		o, done := h.offloader(h.bucket), make(chan error)
+		o.pace.Note(0, h.Store.Position().LogEnd-1)
+		began, took := time.Now(), time.Duration(0)
+		go func() {
+			_, err := o.Offload(t.Context(), 0, command.Terms{})
+			took = time.Since(began)
+			done <- err
+		}()
+		for range 2 * (views + wholeBlocks + 1) {
+			time.Sleep(oneRest/2 - time.Microsecond)
+			h.store("U", 1, 1)
+		}
+		h.must(<-done)
+		if want := (views+wholeBlocks)*oneRest + 2*latency; took != want {
+			t.Errorf("the offload takes %v, want %v", took, want)
+		}
+	})
+}
+
+func TestALargeObjectIsReadBackInPartsWithRests(t *testing.T) {
+	withArchive(t, func(a *archive) {
+		data := make([]byte, readBackBytes+pace.Slice)
+		data[len(data)-1] = 1
+		began := time.Now()
+		err := a.writerAt(0).put(objects.Throttle(a.t.Context(), pace.Job{Rate: pace.CopyRate}), "tier/x", data)
+		if want := 2 * (latency + oneRest); err != nil || time.Since(began) != want {
+			a.t.Errorf("the result is %v after %v, want %v", err, time.Since(began), want)
+		}
+	})
+}
+
+func TestADamagedSegmentStartsTheScrub(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := openHistory(t, store.Config{SegmentSize: segmentSize})
+		h.store("T", 2, segmentSize/2)
+		h.must(h.Tables.PutSegmentSum(command.SegmentSum{Sum: 1}, 0, h.Store.Position().LogEnd))
+		settle()
+		before := h.Store.ScrubStats().Passes
+		_, err := h.offloader(nil).Offload(t.Context(), 0, command.Terms{Expired: true})
+		settle()
+		if passes := h.Store.ScrubStats().Passes - before; !errors.Is(err, errDamagedLog) || passes != 1 {
+			t.Errorf("the result is %v, and the scrub has made %d passes", err, passes)
+		}
+	})
+}
+
+func TestARecordThatReachesBeyondItsSegmentIsDamage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		h := openHistory(t, store.Config{Dir: dir, SegmentSize: segmentSize, ScrubRate: -1})
+		h.store("T", 3, segmentSize/3)
+		h.agree()
+		settle()
+		second, _ := h.Store.PositionAt([]byte("T"), 0, 1)
+		file, err := os.OpenFile(filepath.Join(dir, "commitlog", fmt.Sprintf("%020d", 0)), os.O_WRONLY, 0)
+		h.must(err)
+		_, err = file.WriteAt(binary.BigEndian.AppendUint32(nil, uint32(segmentSize-second+1)), second)
+		h.must(errors.Join(err, file.Close()))
+		_, err = h.offloader(nil).Offload(t.Context(), 0, command.Terms{Expired: true})
+		if want := fmt.Sprintf("%v: the record at %d does not end", errDamagedLog, second); fmt.Sprint(err) != want {
+			t.Errorf("the result is %v, want %s", err, want)
+		}
+	})
 }
