@@ -54,11 +54,30 @@ func TestDeletionsEndTheRecordOfABroadcaster(t *testing.T) {
 	if got := a.Broadcasters("news"); !slices.Equal(got, []string{"caches"}) {
 		t.Errorf("after the deletion of listeners, the broadcasters are %v", got)
 	}
+	mustChange(t, a, putListeners, addListeners, command.GroupDelete{Group: "caches"})
+	if got := a.Broadcasters("news"); !slices.Equal(got, []string{"listeners"}) {
+		t.Errorf("after the deletion of caches, the broadcasters are %v", got)
+	}
 	if err := a.DeleteTopic(command.TopicDelete{Topic: "news"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	mustChange(t, a, topicOf("news", 2))
 	if a.StaysReadable("news") {
 		t.Error("a new topic has inherited the record")
+	}
+}
+
+func TestOnlyTheRaiseToTheLevelOfBroadcastersOutdatesTheCopies(t *testing.T) {
+	a, b := twoGroups(t)
+	for _, step := range []struct {
+		level    command.Level
+		outdates bool
+	}{{command.LevelBroadcasters - 1, false}, {command.LevelBroadcasters, true}, {command.LevelBroadcasters, false}} {
+		exchangeListings(t, a, b)
+		sum := a.Directory().Copy("b").Head.Sum
+		mustChange(t, a, command.Raise{Level: step.level})
+		if outdated := a.Directory().Copy("b").Head.Sum != sum; outdated != step.outdates {
+			t.Errorf("after %+v, the copy is outdated: %t", step, outdated)
+		}
 	}
 }

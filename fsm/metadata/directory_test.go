@@ -15,12 +15,18 @@ import (
 // change applies a change as it comes from the Raft log, and returns its refusal.
 func change(t testing.TB, tables *Tables, c command.Change) error {
 	t.Helper()
+	return changeBeside(t, tables, nil, c)
+}
+
+// changeBeside is change for a command whose effect depends on the commit log.
+func changeBeside(t testing.TB, tables *Tables, log command.Log, c command.Change) error {
+	t.Helper()
 	encoded, err := command.AppendJSON(nil, c.Kind(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	const head = 6
-	result, err := tables.Apply(command.Command{Kind: c.Kind(), Payload: encoded[head:]}, nil)
+	result, err := tables.Apply(command.Command{Kind: c.Kind(), Payload: encoded[head:]}, log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,4 +221,13 @@ func FuzzDirectorySection(f *testing.F) {
 			t.Errorf("%s has changed", stored)
 		}
 	})
+}
+
+func TestOnlyACommandThatMayChangeTheListingCountsItsVersion(t *testing.T) {
+	a, _ := twoGroups(t)
+	before := a.ListingVersion()
+	mustChange(t, a, command.TierSweep{Version: 1}, topicOf("T", 1))
+	if grown := a.ListingVersion() - before; grown != 1 {
+		t.Errorf("the version has grown by %d", grown)
+	}
 }

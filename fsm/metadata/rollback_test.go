@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"maps"
 	"testing"
 
 	"raftmq/fsm/command"
@@ -24,5 +25,15 @@ func TestARestoreKeepsTheMarkOfAnEarlierRollback(t *testing.T) {
 		if latest, _ := tables.LatestRollback(); first != wantFirst || latest != position {
 			t.Errorf("the mark reaches from %d to %d, want from %d to %d", first, latest, wantFirst, position)
 		}
+	}
+}
+
+func TestARepeatedRollbackStoresNothingNew(t *testing.T) {
+	tables := filled(t)
+	mustChange(t, tables, tables.AddRollback(100)...)
+	before := tables.KVNamespace(RemovedNamespace)
+	mustChange(t, tables, tables.AddRollback(100)...)
+	if after := tables.KVNamespace(RemovedNamespace); !maps.Equal(after, before) {
+		t.Errorf("the keys %v have become %v", before, after)
 	}
 }

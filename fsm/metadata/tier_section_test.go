@@ -79,3 +79,11 @@ func TestEachTieredSegmentKeepsItsGeneration(t *testing.T) {
 		}
 	}
 }
+
+func TestASnapshotWithoutATierRemovesTheRecord(t *testing.T) {
+	tables := tieredTables(t)
+	exported, err := filled(t).Export()
+	if err := errors.Join(err, tables.Import(exported)); err != nil || tables.CountTiered("T") != 0 {
+		t.Errorf("%+v is left, %v", tables.Tier(), err)
+	}
+}

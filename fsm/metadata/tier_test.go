@@ -2,6 +2,8 @@ package metadata
 
 import (
 	"errors"
+	"reflect"
+	"slices"
 	"testing"
 
 	"raftmq/commitlog/record"
@@ -123,6 +125,79 @@ func TestASweepIsRecordedOnlyWithTheNextVersion(t *testing.T) {
 		err := change(t, tables, command.TierSweep{Version: version})
 		if !errors.Is(err, errSweepOutdated) || tables.Tier().Sweep != want || tables.CountTiered("T") != 8 {
 			t.Errorf("version %d has the result %v, and leaves %+v", version, err, tables.Tier())
+		}
+	}
+}
+
+func TestTheHistoryBeginsWithTheFirstTieredSegment(t *testing.T) {
+	if with, without := tieredTables(t).Tier().Begin(500), New().Tier().Begin(500); with != 0 || without != 500 {
+		t.Errorf("it begins at %d with a tiered segment, and at %d without", with, without)
+	}
+}
+
+func TestARepeatedTrimNeedsNoOffload(t *testing.T) {
+	size := testSettings.SegmentSize
+	if err := tieredTables(t).Offload(command.LogTrim{MinOffset: size}, size, 9*size); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestDelayedMessagesAreNeededFromTheProgressOfTheirLevel(t *testing.T) {
+	tables := tieredTables(t)
+	tables.AdvanceDelay(3, 7)
+	if got := tables.NeededFrom(record.ScheduleTopic, 2, command.Terms{}); got != 7 {
+		t.Errorf("they are needed from offset %d on", got)
+	}
+}
+
+func TestTheRecordKeepsNoHolesOutsideTheTieredMessages(t *testing.T) {
+	tables := tieredTables(t)
+	mustOffload(t, tables, 1, nil, partsByTopic{"T": {{From: 10, To: 13}, {QueueID: 1, To: 4}}})
+	mustOffload(t, tables, 2, partsByTopic{"T": {{From: 13, To: 15}}}, nil)
+	cut := command.TopicsCut{Cuts: map[string]command.Cut{"T": {Version: 1, Firsts: []int64{14, 0, 3}}}}
+	if err := changeBeside(t, tables, queueEnds{next: map[int32]int64{0: 20, 2: 3}}, cut); err != nil {
+		t.Fatal(err)
+	}
+	mustOffload(t, tables, 3, partsByTopic{"T": {{From: 15, To: 16}}}, partsByTopic{"T": {{QueueID: 3, To: 2}}})
+	for id, want := range []TieredQueue{{First: 14, End: 16, Bytes: 800}, {First: 4, End: 4}, {}, {First: 2, End: 2}} {
+		if got := tables.TieredQueue("T", int32(id)); !reflect.DeepEqual(got, want) {
+			t.Errorf("queue %d is %+v, want %+v", id, got, want)
+		}
+	}
+}
+
+func holesIn(holes ...command.Stretch) command.TierDrop {
+	return command.TierDrop{Holes: map[string]command.TopicHoles{"T": {Queues: map[int32]command.Stretches{0: holes}}}}
+}
+
+func TestAPoppedMessageThatIsGivenUpIsFinished(t *testing.T) {
+	tables := tieredTables(t)
+	key, losses := mustPop(t, tables, "g", 3, 4, 5, 6), tables.Losses()
+	mustChange(t, tables, holesIn(command.Stretch{From: 4, To: 6}))
+	if open, _ := tables.Pop.Unfinished(key, 0); !slices.Equal(open, []int64{3, 6}) {
+		t.Errorf("the offsets %v are unfinished", open)
+	}
+	if tables.Losses() != losses {
+		t.Error("a command without losses has replaced their record")
+	}
+}
+
+func TestMalformedHolesAreRefused(t *testing.T) {
+	for _, holes := range []command.Stretches{{}, {{From: 6, To: 7}, {From: 4, To: 5}}} {
+		if err := change(t, tieredTables(t), holesIn(holes...)); !errors.Is(err, ErrHolesOutdated) {
+			t.Errorf("the holes %v have the result %v", holes, err)
+		}
+	}
+}
+
+func TestASegmentThatMovesToTheBucketCountsNoDeletedBytes(t *testing.T) {
+	tables, size := tieredTables(t), testSettings.SegmentSize
+	for i, kept := range []partsByTopic{{"T": {{From: 10, To: 11}}}, nil} {
+		trim := offloadOf(tables, int64(i+1), kept, nil)
+		trim.Deletion = &command.Deletion{From: trim.Offload.From, ExpiredTo: trim.MinOffset}
+		tables.Trimmed(trim)
+		if l := tables.Losses(); l.Bytes != (ByReason{Age: int64(i) * size}) || l.TrimmedTo != trim.MinOffset {
+			t.Errorf("after a trim that keeps %v, the losses are %+v", kept, l)
 		}
 	}
 }
