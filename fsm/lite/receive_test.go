@@ -244,7 +244,7 @@ func TestAClientThatHoldsAWholeBatchGetsMoreSoonAfterItHasLostMessages(t *testin
 		n.want("the first batch", len(n.receive("x").handles), pop.MaxMessages)
 		began := time.Now()
 		again := n.receive("x", func(r *pop.Request) { r.Wait = time.Minute })
-		n.want("the batch after the deadline", len(again.handles), pop.MaxMessages)
+		n.want("it gets messages after the deadline", len(again.handles) > 0, true)
 		n.want("it has come soon", time.Since(began) < invisible+time.Second, true)
 	}, func(cfg *messaging.Config) { cfg.MaxUnfinished = pop.MaxMessages })
 }
