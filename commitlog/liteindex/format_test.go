@@ -137,3 +137,14 @@ func TestACheckpointWithImpossibleContentIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestACheckpointHasOnlyTheRowsAndMarksThatExist(t *testing.T) {
+	x := newTable(0)
+	x.remove(addNames(x, "T", 1, 3)[1])
+	_, decoded, err := decodeCheckpoint(sealed(encodeAll(head{}, x)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantEqual(t, "the ids", idsOf(decoded, "T", 1, 3), "[1 0 3]")
+	wantEqual(t, "lists of marks", len(decoded.chunks[1].marks), 0)
+}

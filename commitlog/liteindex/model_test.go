@@ -2,6 +2,7 @@ package liteindex
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,8 +44,14 @@ type rig struct {
 	lastID  int64
 	purged  atomic.Int64
 	streams map[string]*modelStream
-	// unreadable makes the index's reads of the log fail.
-	unreadable atomic.Bool
+	// unreadable makes the index's reads of the log fail, and replacing pretends that a snapshot is being installed.
+	unreadable, replacing atomic.Bool
+	// beforeRead gets the position of each read, and hiddenFrom is where dispatch seems to stand unless it is 0.
+	beforeRead atomic.Pointer[func(position int64)]
+	hiddenFrom atomic.Int64
+	// retired is the number of a deleted consumer group.
+	retired                            atomic.Int64
+	reads, verified, arrived, warnings atomic.Int64
 }
 
 var errDisk = errors.New("the disk fails")
@@ -52,14 +59,42 @@ var errDisk = errors.New("the disk fails")
 // disk is the store as the index sees it.
 type disk struct {
 	*store.Store
-	unreadable *atomic.Bool
+	r *rig
 }
 
 func (d disk) ViewLog(off int64, size int) (mappedfile.View, error) {
-	if d.unreadable.Load() {
+	d.r.reads.Add(1)
+	if f := d.r.beforeRead.Load(); f != nil {
+		(*f)(off)
+	}
+	if d.r.unreadable.Load() {
 		return mappedfile.View{}, errDisk
 	}
 	return d.Store.ViewLog(off, size)
+}
+
+func (d disk) VerifyLog(from, to int64) error {
+	d.r.verified.Add(to - from)
+	return d.Store.VerifyLog(from, to)
+}
+
+func (d disk) Replacing() bool { return d.r.replacing.Load() }
+
+func (d disk) DispatchedTo() int64 { return cmp.Or(d.r.hiddenFrom.Load(), d.Store.DispatchedTo()) }
+
+// warningCounter counts the warnings of a logger.
+type warningCounter struct {
+	hclog.Logger
+	count *atomic.Int64
+}
+
+func (w warningCounter) Warn(string, ...any) { w.count.Add(1) }
+
+func wantEqual(t *testing.T, what string, got, want any) {
+	t.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Fatalf("%s: got %v, want %v", what, got, want)
+	}
 }
 
 func newRig(t *testing.T) *rig {
@@ -91,11 +126,11 @@ func (r *rig) floor(string) int64 {
 
 func (r *rig) start() {
 	r.Index = New(Config{
-		Store:   disk{r.store, &r.unreadable},
+		Store:   disk{r.store, r},
 		Floor:   r.floor,
-		Retired: func(int64) bool { return false },
-		Arrived: func(string, []byte, record.LiteLink) {},
-		Logger:  hclog.NewNullLogger(),
+		Retired: func(group int64) bool { return group == r.retired.Load() },
+		Arrived: func(string, []byte, record.LiteLink) { r.arrived.Add(1) },
+		Logger:  warningCounter{hclog.NewNullLogger(), &r.warnings},
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -145,6 +180,15 @@ func (r *rig) send(name string) {
 	v := message(name, link, r.store.NextPosition)
 	s.positions = append(s.positions, v.PhyOffset())
 	r.append(v)
+}
+
+// sendMany returns the positions of all messages of a name when the index has them.
+func (r *rig) sendMany(name string, count int) (positions []int64) {
+	for range count {
+		r.send(name)
+	}
+	synctest.Wait()
+	return r.streams[name].positions
 }
 
 func (r *rig) note(note record.LiteNote) {
