@@ -2,6 +2,7 @@ package messaging_test
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -89,5 +90,57 @@ func TestADeadLetterWaitsWhileItsParentIsNotWritable(t *testing.T) {
 		parent.WriteQueueNums = 1
 		n.change(command.TopicPut{Topic: parent})
 		is(t, n.resend(1, 0), nil)
+	})
+}
+
+func TestDeadLettersInAHoleCountAsDiscarded(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := popNode(t)
+		for range 3 {
+			n.putDeadLetter("T", "")
+		}
+		n.offload("%DLQ%g", 0, 3)
+		n.loseTiered("%DLQ%g", 1, 2)
+		want := command.Stretches{{From: 1, To: 2, Discarded: true}}
+		if got := n.DeadLetters.Of("g").Settled; !slices.Equal(got, want) {
+			t.Errorf("the settled dead letters are %+v, want %+v", got, want)
+		}
+	})
+}
+
+func TestOneCommandResendsTheChosenDeadLettersThatFitAndAtLeastOne(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := popNode(t)
+		for range 7 {
+			n.putDeadLetter("T", "")
+		}
+		dead := n.stored("%DLQ%g", 0, 0)
+		chosen := command.Stretches{{To: 1}, {From: 2, To: 3}, {From: 4, To: 5}, {From: 6, To: 7}}
+		stopsAt := func(commandBytes int, want int64) {
+			t.Helper()
+			n.restart(func(c *messaging.Config) { c.CommandBytes = commandBytes })
+			next, err := n.DeadLetters.Settle(t.Context(), "g", chosen, false)
+			is(t, err, nil)
+			equal(t, "the first chosen dead letter that still waits", next, want)
+		}
+		stopsAt(2*dead.Size(), 4)
+		stopsAt(1, 6)
+		equal(t, "the retries", n.Span("%RETRY%g", 0).End, 3)
+	})
+}
+
+func TestOneCommandResendsDeadLettersToOneQueue(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := liteNode(t)
+		n.change(command.TopicPut{Topic: messaging.NewTopic("P", 2)})
+		n.putDeadLetter("P", inLiteTopic+"a") // It returns to queue 1.
+		n.putDeadLetter("P", inLiteTopic+"b")
+		n.putDeadLetter("T", "")
+		for waiting := int64(2); waiting >= 0; waiting-- {
+			is(t, n.resend(1, waiting), nil)
+		}
+		equal(t, "the lite topic in queue 1", property(n.stored("P", 1, 0), record.PropertyLiteTopic), "a")
+		equal(t, "the lite topic in queue 0", property(n.stored("P", 0, 2), record.PropertyLiteTopic), "b")
+		equal(t, "the topic of the retry", property(n.stored("%RETRY%g", 0, 0), record.PropertyRetryTopic), "T")
 	})
 }

@@ -211,3 +211,14 @@ func TestRepeatAfterLeadershipReturnsInTheSameTerm(t *testing.T) {
 		}
 	})
 }
+
+func TestABatchThatEndsWithAUsedKeyIsNotInDoubt(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newDedupNode(t, true)
+		n.put("U", "", kilobyte)
+		n.put("T", "UNIQ_KEY=k", "body")
+		n.awaitIndex()
+		n.sendsAs(batch("", "a", "k"), nil)
+		n.counted("T", 0, 0)
+	})
+}

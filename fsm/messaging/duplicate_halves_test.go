@@ -173,3 +173,37 @@ func TestADuplicateHalfMessageFailsWithItsRecord(t *testing.T) {
 		n.sendsAs(retry("T", sharedHalf, "body"), first)
 	})
 }
+
+func TestALeaderForgetsHalfMessagesThatItNoLongerNeeds(t *testing.T) {
+	for level, whilePresumed := range map[command.Level]int{command.LevelOutcomes: 1, command.LevelHalfDuplicates: 0} {
+		testkit.Bubble(t, func(t *testing.T) {
+			n := newDedupNode(t, true)
+			n.change(command.Raise{Level: level})
+			remembers := func(want int) {
+				t.Helper()
+				time.Sleep(11 * time.Second)
+				equal(t, fmt.Sprint("the half messages in memory at level ", level), n.RememberedHalves(), want)
+			}
+			committed, presumed := n.share("a", 1), n.share("b", 1)
+			remembers(2)
+			is(t, n.end(committed, "p", true), nil)
+			remembers(1)
+			for range 2 {
+				is(t, n.end(presumed, "p", false), nil)
+			}
+			remembers(whilePresumed)
+		})
+	}
+}
+
+func TestADuplicateThatSharesNoTransactionNeedsNoCommand(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newSharingNode(t)
+		ordinary := n.put("T", "UNIQ_KEY=ordinary", "body")
+		half, again := tries("T", sharedHalf, messaging.RepeatToQueue)
+		n.sendsAs(half, nil)
+		n.raft.Refuse.Store(&raftnode.ErrBusy)
+		n.sendsAs(retry("T", "UNIQ_KEY=ordinary", "body"), ordinary)
+		n.sendsAs(again, half)
+	})
+}

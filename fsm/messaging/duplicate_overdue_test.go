@@ -36,3 +36,47 @@ func TestAnOverdueTryFindsItsTimerMessage(t *testing.T) {
 		}
 	}
 }
+
+// putOverdue stores a timer message in U, and lets its time pass under a new leader. It returns its properties.
+func (n *node) putOverdue(more string) (first *messaging.Send, props string) {
+	props = fmt.Sprint(more, "TIMER_DELIVER_MS=", n.Now().Add(3*time.Second).UnixMilli())
+	first = n.put("U", props, "body")
+	n.raft.Lead(2)
+	n.raft.Clock.Add(int64(4 * time.Second))
+	return first, props
+}
+
+func TestAnOverdueRepeatOfAGatewayNeedsNoKey(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newDedupNode(t, true)
+		first, props := n.putOverdue("")
+		u := n.UnansweredFrom(0)
+		n.sendsAs(byGateway(&u, message("U", props, "body")), first)
+		n.sendsAs(byGateway(&u, message("U", props, "body")), nil)
+	})
+}
+
+func TestAnOverdueFirstTryOfThisTermIsANewMessage(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newDedupNode(t, true)
+		_, props := n.putOverdue("UNIQ_KEY=k,")
+		forwarded := func(term uint64, body string) *messaging.Send {
+			m := message("U", props, body)
+			m.Options = messaging.SendOptions{MayRepeat: messaging.RepeatToQueue, ForwardedIn: term}
+			return m
+		}
+		n.sendsAs(forwarded(2, "body"), nil)
+		n.sendsAs(forwarded(1, "other"), nil)
+		n.sendsAs(forwarded(2, "other"), nil)
+	})
+}
+
+func TestOnlyTheLeaderAnswersAnOverdueRepeat(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newDedupNode(t, true)
+		_, props := n.putOverdue("UNIQ_KEY=k,")
+		n.raft.Follow(3, "n2")
+		_, again := tries("U", props, messaging.RepeatToQueue)
+		is(t, n.send(again), messaging.ErrNotLeader)
+	})
+}

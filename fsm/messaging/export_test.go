@@ -1,10 +1,13 @@
 package messaging
 
-import "time"
+import (
+	"time"
+)
 
 const (
 	AnnounceTime       = announceTime
 	GatherKept         = gatherKept
+	MaxScanned         = maxScanned
 	PartMessages       = partMessages
 	RefusalsPerWarning = refusalsPerWarning
 	ReplicatedLocks    = replicatedLocks
@@ -22,3 +25,10 @@ func (s *Service) GatheredQueues() int {
 
 // FinishLate ends a send again, as if its flush had failed.
 func (m *Send) FinishLate(err error) { m.finish(err) }
+
+// RememberedHalves counts the half messages whose duplicates or proposed ends are in this node's memory.
+func (s *Service) RememberedHalves() int {
+	s.duplicates.mu.Lock()
+	defer s.duplicates.mu.Unlock()
+	return len(s.duplicates.shared) + len(s.duplicates.ending)
+}

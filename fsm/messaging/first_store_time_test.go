@@ -8,6 +8,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/scripts/testkit"
 )
 
 // TestRetriesAreAsOldAsTheirMessage: after each redelivery by POP, and after the move to the retry topic of pullers.
@@ -73,5 +74,19 @@ func TestARetryInTheBucketHasNoAgeYet(t *testing.T) {
 		equal(t, "the time while the bucket is away", n.StoreTimes()("%RETRY%g", 0, 0), -1)
 		b.away.Store(false)
 		equal(t, "the time afterwards", n.StoreTimes()("%RETRY%g", 0, 0), 5000)
+	})
+}
+
+func TestAKnownStoreTimeNeedsNoBucket(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := popNode(t)
+		b := n.useBucket()
+		n.put("T", "", "a")
+		stored := n.stored("T", 0, 0).StoreTimestamp
+		time.Sleep(time.Second)
+		n.put("T", "", "b")
+		n.offload("T", 0, 2)
+		b.away.Store(true)
+		equal(t, "the store time", n.StoreTimes()("T", 0, 0), stored)
 	})
 }

@@ -33,3 +33,26 @@ func TestAnOrderlyPullerStandsAtItsFirstMatch(t *testing.T) {
 		is(t, err, messaging.ErrBusy)
 	})
 }
+
+func TestAnOrderlyPullerContinuesBehindItsDeadLetter(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := popNode(t)
+		n.change(command.GroupPut{Group: command.DefaultGroup("g")})
+		expectLocked(t, "at first", n.lock("x", 0), 0)
+		n.put("T", "", "consumed")
+		stuck := n.put("T", "", "stuck")
+		n.put("T", "", "next")
+		n.setOffset("T", 1)
+		synctest.Wait()
+		_, _, err := n.InFlight.DeadLetter(t.Context(), messaging.Intervention{
+			Selection: pop.Selection{Group: "g"},
+			ID:        string(stuck.IDs),
+			Filter:    func(string) messaging.Filter { return messaging.Filter{} },
+			MayPass:   func(pop.Unfinished) error { return nil },
+		})
+		is(t, err, nil)
+		equal(t, "the dead letter", string(n.stored("%DLQ%g", 0, 0).Body), "stuck")
+		offset, _ := n.raft.Tables.ConsumerOffset("g", "T", 0)
+		equal(t, "the offset", offset, 2)
+	})
+}

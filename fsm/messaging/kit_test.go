@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -180,28 +179,6 @@ func (l *logLines) want(t *testing.T, text string, count int) {
 	}
 }
 
-// bucket is a source of messages that can be away, like that of tiered storage.
-type bucket struct {
-	*store.Store
-	away atomic.Bool
-}
-
-func (b *bucket) Get(req *store.GetRequest, res *store.GetResult) {
-	if b.away.Load() {
-		res.Release()
-		res.Status, res.Count, res.NextBeginOffset = store.Fetching, 0, req.Offset
-		return
-	}
-	b.Store.Get(req, res)
-}
-
-// useBucket restarts the service, which then reads all queues from a bucket.
-func (n *node) useBucket(change ...func(*messaging.Config)) *bucket {
-	b := &bucket{Store: n.raft.Store}
-	n.restart(append(change, func(c *messaging.Config) { c.Source = b })...)
-	return b
-}
-
 func (n *node) restart(change ...func(*messaging.Config)) {
 	n.Close()
 	n.Service = n.raft.Service(change...)
@@ -225,4 +202,25 @@ func says(t testing.TB, err error, text string) {
 	if err == nil || !strings.Contains(err.Error(), text) {
 		t.Fatalf("the error is %v, want one with %q", err, text)
 	}
+}
+
+// putMany stores equal messages without waiting for each, and returns when they can be read.
+func (n *node) putMany(count int, topic, props string) {
+	n.t.Helper()
+	done := make(chan error, count)
+	for range count {
+		m := message(topic, props, "x")
+		m.Done = func(err error) { done <- err }
+		is(n.t, n.Send(m), nil)
+	}
+	for range count {
+		is(n.t, <-done, nil)
+	}
+	n.raft.AwaitDispatch()
+}
+
+// expire hides the messages below an offset of queue 0.
+func (n *node) expire(topic string, first int64) {
+	n.t.Helper()
+	n.change(command.TopicsCut{Cuts: map[string]command.Cut{topic: {Version: 1, Firsts: []int64{first}}}})
 }

@@ -252,3 +252,60 @@ func TestALateCommitThatAnOperatorOvertakesIsLoggedAndDropped(t *testing.T) {
 		log.want(t, "a late commit has succeeded", 0)
 	})
 }
+
+func TestALateCommitLeavesAnEqualLaterTransactionOpen(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newOutcomeNode(t)
+		first, second := n.open("same"), n.open("same")
+		n.giveUp(first)
+		is(t, n.end(first, "p", true), nil)
+		n.delivers(0, "same")
+		is(t, n.end(second, "p", true), nil)
+		n.delivers(0, "same", "same")
+	})
+}
+
+func TestACommitThatAnUnseenReopeningOvertakesFailsOnlyForNow(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newOutcomeNode(t)
+		half := n.open("body")
+		n.giveUp(half)
+		m := n.stored(record.CheckMaxTopic, 0, 0)
+		m.Topic = []byte(record.HalfTopic)
+		resume := command.AppendTransactionResume(nil, &command.TransactionResume{Record: record.Append(nil, &m)})
+		n.raft.Paused.Store(true)
+		proposal := command.Proposal{Encode: command.Encoded(resume), Applied: func(command.Result, error) {}}
+		is(t, n.raft.Propose(&proposal), nil)
+		is(t, await(func(done func(error)) {
+			n.Transactions.End(commitOf("user", half).End, done)
+			n.raft.Paused.Store(false)
+		}), messaging.ErrBusy)
+		is(t, n.end(half, "p", true), nil)
+		n.delivers(0, "body")
+	})
+}
+
+func TestACommitOfATransactionThatWasReopenedBeforeTheUpgradeIsLogged(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var log logLines
+		n := newDedupNode(t, true)
+		n.restart(log.use)
+		half := n.open("body")
+		n.reopen(half)
+		is(t, n.end(half, "p", true), messaging.ErrResumed)
+		log.want(t, "refused the commit", 1)
+	})
+}
+
+func TestACommitThatNamesTheFirstRecordOfTheLogIsNoLoss(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newSmallNode(t)
+		half := n.open("body")
+		is(t, n.rollBackForCheck(half), nil)
+		n.fillSegment("T")
+		n.deleteFirstSegment()
+		half.PhyOffset, _ = n.raft.Store.LogRange()
+		is(t, n.end(half, "p", true), messaging.ErrNoMessage)
+		equal(t, "the lost messages", n.raft.Tables.Losses().Messages.Disk, 0)
+	})
+}

@@ -7,6 +7,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/lite"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
@@ -80,5 +81,71 @@ func TestABoundGroupHasNeitherOffsetsNorLagInTheQueuesOfItsParent(t *testing.T) 
 		says(t, err, "raftmq group reset g --topic P --to TIME")
 		is(t, n.Offsets.CheckHasQueueOffsets("g", "T"), nil)
 		is(t, n.Offsets.CheckHasQueueOffsets("other", "P"), nil)
+	})
+}
+
+func TestOnlyNamedMessagesOfAParentGetALink(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := liteNode(t)
+		hasLink := func(topic string, offset int64) bool {
+			_, has := record.Property(n.stored(topic, 0, offset).Properties, record.PropertyLiteLink)
+			return has
+		}
+		m := batch("", "named\x02"+record.PropertyLiteTopic+"\x01a", "nameless")
+		m.Message.Topic, m.Message.QueueID = []byte("P"), 0
+		is(t, n.send(m), nil)
+		equal(t, "the named message has a link", hasLink("P", 0), true)
+		equal(t, "the nameless message has a link", hasLink("P", 1), false)
+
+		m.Reset()
+		m.Message = message("T", inLiteTopic+"a", "body").Message
+		is(t, n.send(m), nil)
+		equal(t, "the message of another topic has a link", hasLink("T", 0), false)
+	})
+}
+
+func TestAReceiveFromLiteTopicsIgnoresItsQueue(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n, req := liteNode(t), receiveOf("g")
+		req.Topic, req.Client, req.QueueID = "P", "client", 7
+		add := lite.Change{Action: command.LiteAdd, Names: []string{"a"}}
+		add.Subscription = inflight.Subscription{Topic: "P", Group: "g"}
+		add.LiteMember = command.LiteMember{User: "user", Client: "client"}
+		is(t, n.Pop.SubscribeLite(t.Context(), add), nil)
+		n.put("P", inLiteTopic+"a", "body")
+		b, err := n.Pop.ReceiveLite(t.Context(), req, "user")
+		is(t, err, nil)
+		defer b.Release()
+		equal(t, "the received messages", len(b.Messages), 1)
+	})
+}
+
+func TestAMessageThatItsLiteTopicNoLongerHasIsGone(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := liteNode(t)
+		n.put("P", inLiteTopic+"a", "old")
+		floor := n.put("P", inLiteTopic+"a", "new").PhyOffset
+		n.change(command.TopicsCut{
+			Cuts:       map[string]command.Cut{"P": {Version: 1}},
+			LiteFloors: map[string]int64{"P": floor},
+		})
+		time.Sleep(time.Second)
+		for offset, gone := range []bool{true, false} {
+			p, err := n.LitePlaceOf("g", "P", 0, int64(offset))
+			is(t, err, nil)
+			equal(t, "the message is gone", p.Gone, gone)
+		}
+	})
+}
+
+func TestAQuotaShowsItsLiteTopics(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := liteNode(t)
+		n.change(command.QuotasChange{Set: []command.Quota{{Name: "P", MaxLiteTopics: 5}}})
+		for _, name := range []string{"a", "b", "a"} {
+			n.put("P", inLiteTopic+name, "body")
+		}
+		time.Sleep(time.Second)
+		equal(t, "the lite topics", n.use().Quotas[0].LiteTopics, 2)
 	})
 }

@@ -1,6 +1,7 @@
 package messaging_test
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -120,5 +121,43 @@ func TestAShutdownRepeatsTheWaitingCommitsAndNamesTheRest(t *testing.T) {
 		n.Transactions.ReportWaitingCommits()
 		log.want(t, "a commit is dropped", 1)
 		log.want(t, "id="+string(dropped.IDs), 1)
+	})
+}
+
+func TestAShutdownForwardsThePermittedCommitsInTheirOrderAndAtOnce(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newNode(t)
+		n.raft.Follow(2, "other")
+		var forwarded, want []int64
+		for half := range int64(40) {
+			commit, permitted := commitOf("user", &messaging.Send{QueueOffset: half}), half%2 == 0
+			commit.MayPublishAny = func() bool { return permitted }
+			commit.Forward = func(done func(error)) {
+				forwarded = append(forwarded, half)
+				done(nil)
+			}
+			n.Transactions.Keep(commit, &messaging.Error{Reason: messaging.ErrBusy})
+			if permitted {
+				want = append(want, half)
+			}
+		}
+		began := time.Now()
+		n.Transactions.DrainCommits(t.Context())
+		if took := time.Since(began); took >= time.Second || !slices.Equal(forwarded, want) {
+			t.Errorf("after %v, the forwarded commits are %v, want %v", took, forwarded, want)
+		}
+	})
+}
+
+func TestARepeatThatFindsNoHalfMessageIsLoggedAsMisroutedAndNotAsLate(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var log logLines
+		n := newNode(t, log.use)
+		commit := commitOf("user", &messaging.Send{PhyOffset: n.put("T", "", "no half message").PhyOffset})
+		commit.MayBeMisrouted = true
+		n.Transactions.Keep(commit, &messaging.Error{Reason: messaging.ErrBusy})
+		time.Sleep(5 * time.Second)
+		log.want(t, "matches no half message here", 1)
+		log.want(t, "a late commit", 0)
 	})
 }

@@ -123,3 +123,16 @@ func TestAnOperatorWaitsForTheDispatchOfACopy(t *testing.T) {
 		n.delivers(1, "body")
 	})
 }
+
+func TestAListOfOpenTransactionsContinuesAtAnOffset(t *testing.T) {
+	n := newOutcomeNode(t)
+	for _, body := range []string{"a", "b", "c"} {
+		n.open(body)
+	}
+	var bodies string
+	is(t, n.Transactions.EachOpen(false, 1, func(v record.View) bool {
+		bodies += string(v.Body())
+		return true
+	}), nil)
+	equal(t, "the listed transactions", bodies, "bc")
+}

@@ -1,12 +1,16 @@
 package messaging_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/resets"
+	"raftmq/scripts/testkit"
 )
 
 func TestAResetAwaitsUnheardMembersOnlyJustAfterARestart(t *testing.T) {
@@ -34,5 +38,141 @@ func TestAResetAwaitsUnheardMembersOnlyJustAfterARestart(t *testing.T) {
 		wantAwaited("before-heartbeats", true)
 		time.Sleep(time.Second)
 		wantAwaited("after-heartbeats", false)
+	})
+}
+
+// resetNode has three messages in queue 0 of T, which the group g has consumed.
+func resetNode(t *testing.T, change ...func(*messaging.Config)) *node {
+	n := newNode(t, change...)
+	n.change(command.Raise{Level: command.Newest})
+	n.change(command.GroupPut{Group: command.DefaultGroup("g")})
+	n.putMany(3, "T", "")
+	n.setOffset("T", 3)
+	synctest.Wait()
+	return n
+}
+
+func (n *node) resetTo(offset int64) error {
+	return n.Offsets.Reset(n.t.Context(), messaging.Move{Group: "g", Offsets: messaging.Offsets{"T": {0: offset}}})
+}
+
+func positioned(p resets.Position) func(*messaging.Read) {
+	return func(r *messaging.Read) { r.Position = p }
+}
+
+func TestOnlyARecentPullOfAnUnannouncedLiteConsumerRefusesAReset(t *testing.T) {
+	newLite := resets.Position{Lite: true, Unannounced: true}
+	for name, c := range map[string]struct {
+		position resets.Position
+		ago      time.Duration
+		gone     bool
+		refused  bool
+	}{
+		"recent":          {position: newLite, ago: messaging.AnnounceTime - 1, refused: true},
+		"long ago":        {position: newLite, ago: messaging.AnnounceTime},
+		"disconnected":    {position: newLite, gone: true},
+		"announced":       {position: resets.Position{Lite: true}},
+		"a push consumer": {position: resets.Position{Unannounced: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
+				n, gone := resetNode(t), make(chan struct{})
+				connected := func(r *messaging.Read) { r.Gone = gone }
+				n.read(3, 0, positioned(c.position), connected).ends(messaging.NothingNew, 3)
+				if c.gone {
+					close(gone)
+				}
+				time.Sleep(c.ago)
+				if c.refused {
+					says(t, n.resetTo(1), "stop them first")
+				} else {
+					is(t, n.resetTo(1), nil)
+				}
+			})
+		})
+	}
+}
+
+func TestAResetEndsTheParkedReadsOfItsGroupAtOnce(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := resetNode(t)
+		n.expire("T", 1)
+		var otherWoken atomic.Bool
+		n.read(3, time.Minute, func(r *messaging.Read) {
+			r.Group = []byte("other")
+			r.Recheck = func() error {
+				otherWoken.Store(true)
+				return nil
+			}
+		})
+		r := n.read(3, time.Minute)
+		synctest.Wait()
+		is(t, n.resetTo(2), nil)
+		synctest.Wait()
+		equal(t, "the reads of the group that have ended", len(r.done), 1)
+		equal(t, "the read of another group was woken", otherWoken.Load(), false)
+		equal(t, "the queue's offsets", [2]int64{r.Result.MinOffset, r.Result.MaxOffset}, [2]int64{1, 3})
+		r.ends(messaging.OffsetReset, 2)
+	})
+}
+
+func TestAParkedReadMeetsAReplicatedResetWithinASecond(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := resetNode(t)
+		r := n.read(3, time.Minute)
+		synctest.Wait()
+		n.setOffset("T", 1)
+		queue := metadata.GroupQueue{Group: "g", Topic: "T"}
+		n.change(metadata.BeginReset(queue, metadata.PendingReset{ID: 1, Offset: 1, Consumers: metadata.Members}))
+		time.Sleep(1500 * time.Millisecond)
+		equal(t, "the reads that have ended", len(r.done), 1)
+		r.ends(messaging.OffsetReset, 1)
+	})
+}
+
+func TestAFollowerDefersAReadWhileAResetIsPending(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := resetNode(t)
+		is(t, n.resetTo(1), nil)
+		n.raft.Follow(2, "n2")
+		request := []byte("T")
+		r := n.read(3, 0, func(r *messaging.Read) { r.Topic = request })
+		r.ends(messaging.Deferred, 3)
+		clear(request)
+		equal(t, "the topic after the end of the request", string(r.Topic), "T")
+	})
+}
+
+func TestAResetEndsWhenAConsumerAndNotAToolHasFollowedIt(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := resetNode(t)
+		is(t, n.resetTo(2), nil)
+		for _, byTool := range []bool{true, false} {
+			beside := func(r *messaging.Read) { r.BesideMembers = func() bool { return byTool } }
+			n.read(2, 0, positioned(resets.Position{Chosen: true}), beside).ends(messaging.Found, 3, "x")
+			time.Sleep(2 * time.Second)
+			_, pending := n.raft.Tables.PendingReset([]byte("g"), []byte("T"), 0)
+			equal(t, "the reset is pending", pending, byTool)
+		}
+	})
+}
+
+func TestAStoredOffsetOfZeroIsNoReset(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := resetNode(t)
+		n.setOffset("T", 0)
+		n.read(2, 0).ends(messaging.Found, 3, "x")
+	})
+}
+
+func TestNoGatheredCommitIsAppliedAfterAReset(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := resetNode(t, func(c *messaging.Config) { c.OffsetGather = 10 * time.Second })
+		n.Offsets.Commit([]byte("g"), []byte("T"), 1, 5, nil)
+		move := messaging.Move{Group: "g", Offsets: messaging.Offsets{"T": {0: 0, 1: 0}}}
+		is(t, n.Offsets.Reset(t.Context(), move), nil)
+		time.Sleep(20 * time.Second)
+		offset, _ := n.raft.Tables.ConsumerOffset("g", "T", 1)
+		equal(t, "the offset", offset, 0)
 	})
 }

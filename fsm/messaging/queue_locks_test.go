@@ -271,3 +271,17 @@ func TestOneOwnerAcrossLeaders(t *testing.T) {
 	close(stop)
 	wg.Wait()
 }
+
+func TestLocksAreAdoptedOnlyAfterTheQuietTime(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newNode(t)
+		n.put("T", "", "x")
+		n.change(command.Raise{Level: messaging.ReplicatedLocks})
+		n.raft.Lead(2)
+		go n.Locks.Adopt(t.Context())
+		time.Sleep(messaging.LockQuiet - time.Second)
+		equal(t, "the tables claim to have all locks too early", n.raft.Tables.AllQueueLocks(), false)
+		time.Sleep(3 * time.Second)
+		equal(t, "the tables have all locks", n.raft.Tables.AllQueueLocks(), true)
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -197,4 +198,39 @@ func TestKnownQueuesAndFiltersCostNoAllocation(t *testing.T) {
 	}); allocs > 0 {
 		t.Errorf("%v allocations", allocs)
 	}
+}
+
+func TestAnArrivalEndsAParkedReadAtOnce(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newNode(t)
+		r := n.read(0, time.Minute)
+		synctest.Wait()
+		began := time.Now()
+		n.put("T", "", "a")
+		r.ends(messaging.Found, 1, "a")
+		if waited := time.Since(began); waited >= time.Second {
+			t.Errorf("the read has got the message after %v", waited)
+		}
+	})
+}
+
+func TestAReusedReadWaitsForTheBucketAndCreatesItsGroupAgain(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := popNode(t)
+		b := n.useBucket()
+		n.put("T", "", "a")
+		b.away.Store(true)
+		r := n.read(0, 0)
+		r.ends(messaging.ReadAgain, 0)
+
+		r.Reset()
+		r.Query = messaging.Query{Group: []byte("h"), Topic: []byte("T"), Max: 1}
+		is(t, n.CheckRead(&r.Read), nil)
+		n.Read(&r.Read)
+		synctest.Wait()
+		equal(t, "the parked reads", n.Stats().ParkedPulls, 1)
+		_, created := n.raft.Tables.Group("h")
+		equal(t, "the group is created", created, true)
+		r.ends(messaging.ReadAgain, 0)
+	})
 }

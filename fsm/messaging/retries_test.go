@@ -226,3 +226,11 @@ func TestASendDropsTheHandleOfAReceivedMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestSendingBackAnExpiredMessageSucceedsWithoutARetry(t *testing.T) {
+	n := popNode(t)
+	sent := n.put("T", "", "a")
+	n.expire("T", 1)
+	n.fail("g", sent.PhyOffset, 1)
+	equal(t, "the retries", n.Span(record.ScheduleTopic, 0).End, 0)
+}

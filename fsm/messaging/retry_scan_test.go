@@ -4,9 +4,11 @@ import (
 	"math"
 	"slices"
 	"testing"
+	"time"
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/scripts/testkit"
 )
 
 func TestARetryThatMovesDuringAScanIsVisitedOnce(t *testing.T) {
@@ -46,4 +48,27 @@ func TestAScanOfRetriesIncludesItsStartAndExcludesItsEnd(t *testing.T) {
 	if !slices.Equal(visited, stored[1:2]) {
 		t.Errorf("the scan has visited the physical offsets %v, want only %d", visited, stored[1])
 	}
+}
+
+func TestAScanVisitsARetryThatAConsumerHolds(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n, req := popNode(t), receiveOf("g")
+		req.Invisible = time.Second
+		n.put("T", "", "a")
+		n.receive(req, "a")
+		time.Sleep(time.Minute)
+		n.receive(receiveOf("g"), "a")
+		is(t, n.wantRetries(0, math.MaxInt64, 0), nil)
+	})
+}
+
+func TestAScanOfRetriesEndsWhereDispatchHasCome(t *testing.T) {
+	n := newNode(t)
+	n.change(command.TopicPut{Topic: messaging.NewTopic("%RETRY%g", 1)})
+	held, release := n.raft.HoldDispatch()
+	defer release()
+	n.put("%RETRY%g", "RETRY_TOPIC=T,DELAY=1", "dispatched")
+	<-held
+	n.put("%RETRY%g", "RETRY_TOPIC=T,DELAY=1", "only stored")
+	is(t, n.wantRetries(0, math.MaxInt64, 0), nil)
 }

@@ -268,3 +268,14 @@ func TestFullDiskIsNamed(t *testing.T) {
 		}
 	})
 }
+
+func TestAMessageOfABatchLosesThePropertiesOfItsDelivery(t *testing.T) {
+	n := newNode(t)
+	for _, name := range []string{record.PropertyHandle, record.PropertyStoredFirst, record.PropertyLiteLink} {
+		m := batch("", "k\x02"+name+"\x011")
+		is(t, n.send(m), nil)
+		stored := n.stored("T", m.QueueID, m.QueueOffset)
+		equal(t, "the property "+name, property(stored, name), "")
+		equal(t, "the key", property(stored, record.PropertyUniqKey), "k")
+	}
+}

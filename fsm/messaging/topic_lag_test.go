@@ -8,6 +8,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/raftnode"
 	"raftmq/scripts/testkit"
 )
 
@@ -64,6 +65,15 @@ func TestOnlyAConfirmedLeaderTellsTheLagOfATopic(t *testing.T) {
 		_, err := n.CurrentTopicLag(t.Context(), "g", "T")
 		is(t, err, messaging.ErrNotLeader)
 		n.raft.OnConfirm.Store(new(func(context.Context) error { return nil }))
+		n.wantTopicLag("g", "T", 1)
+	})
+}
+
+func TestACertainLeaderTellsTheLagWithoutAskingItsPeers(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := popNode(t)
+		n.put("T", "", "a")
+		n.raft.OnConfirm.Store(new(func(context.Context) error { return raftnode.ErrNotLeader }))
 		n.wantTopicLag("g", "T", 1)
 	})
 }

@@ -3,7 +3,6 @@ package messaging_test
 import (
 	"fmt"
 	"maps"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/scripts/testkit"
 )
 
 // Retries of two groups and delayed messages share a level, whose messages are then delivered bit by bit.
@@ -45,21 +45,10 @@ func TestWaitingRetriesFollowTheDeliveries(t *testing.T) {
 
 func TestWaitingRetriesAreExactAtTheEdgesOfAPart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const part, all, senders = messaging.PartMessages, 2 * messaging.PartMessages, 256
+		const part, all = messaging.PartMessages, 2 * messaging.PartMessages
 		n := newNode(t)
 		n.change(command.TopicPut{Topic: messaging.NewTopic("%RETRY%g", 1)})
-		var sending sync.WaitGroup
-		for range senders {
-			sending.Go(func() {
-				for range all / senders {
-					if err := n.send(message("%RETRY%g", "DELAY=1", "x")); err != nil {
-						t.Error(err)
-					}
-				}
-			})
-		}
-		sending.Wait()
-		n.raft.AwaitDispatch()
+		n.putMany(all, "%RETRY%g", "DELAY=1")
 		for _, delivered := range []int64{0, part - 1, part, part + 1, all - 1, all} {
 			n.raft.Tables.AdvanceDelay(1, delivered)
 			if got := n.Retries.Waiting()["g"]; got != all-delivered {
@@ -95,5 +84,26 @@ func TestDelayedMessagesInTheBucketAreNotPassedOver(t *testing.T) {
 		visits(true, "ab", true)
 		visits(false, "a", false)
 		equal(t, "the waiting retries", n.Retries.Waiting()["g"], 2)
+	})
+}
+
+func TestWaitingRetriesAreDownloadedPartByPartAndOnlyOnce(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		const part, tiered = messaging.PartMessages, 2 * messaging.PartMessages
+		n := popNode(t)
+		b := n.useBucket()
+		b.away.Store(true)
+		n.change(command.TopicPut{Topic: messaging.NewTopic("%RETRY%g", 1)})
+		n.putMany(tiered+1, "%RETRY%g", "DELAY=1")
+		n.offload(record.ScheduleTopic, 0, tiered)
+		b.awayBelow.Store(part)
+		b.away.Store(false)
+		equal(t, "the retries while the first part is away", n.Retries.Waiting()["g"], 1)
+		b.awayBelow.Store(0)
+		equal(t, "the retries", n.Retries.Waiting()["g"], tiered+1)
+		b.away.Store(true)
+		equal(t, "the retries while the bucket is away", n.Retries.Waiting()["g"], tiered+1)
+		n.raft.Tables.AdvanceDelay(1, part)
+		equal(t, "the retries after the delivery of a part", n.Retries.Waiting()["g"], part+1)
 	})
 }
