@@ -3,6 +3,8 @@ package retention
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"raftmq/commitlog/record"
 )
@@ -43,5 +45,25 @@ func TestCopiesOfTransactionsAreSparedUpToABound(t *testing.T) {
 		if to := forcedTo(copiedLog{copyBytes: copyBytes}, 9); to != want {
 			t.Errorf("with %d bytes of copies, the log is deleted up to %d, want %d", copyBytes, to, want)
 		}
+	}
+}
+
+func TestANewLeadershipGivesAFullDiskItsGraceAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var trims []int64
+		f := &fakeStore{ages: hours(1, 1, 1, 1), space: used(86), now: time.Now}
+		l := newLoop(Config{Store: f, Commit: collect(t, &trims), Current: usual(nil, true), Interval: time.Second})
+		for _, c := range []struct{ rounds, trims int }{{grace, 0}, {grace, 0}, {grace + 1, 1}} {
+			runFor(t, l, time.Duration(c.rounds)*time.Second+time.Millisecond)
+			if len(trims) != c.trims {
+				t.Fatalf("a leadership of %d rounds has the trims %v", c.rounds, trims)
+			}
+		}
+	})
+}
+
+func TestADiskWithRoomForcesNothingOutOfALogThatBeginsInsideASegment(t *testing.T) {
+	if to := forcedTo(&fakeStore{low: 77, ages: hours(1, 1, 1)}, 0); to != 77 {
+		t.Errorf("the log is deleted up to %d, want its beginning", to)
 	}
 }

@@ -46,7 +46,7 @@ func TestAnOffloadWaitsAfterAFailureUnlessOnlyTheCountFailsOnAFullDisk(t *testin
 // tieredTables returns the tables of a cluster with tiered storage.
 func tieredTables(t *testing.T) *metadata.Tables {
 	tables := metadata.New()
-	on := command.KVPut{Namespace: metadata.SettingsNamespace, Key: metadata.TieredStorageSetting, Value: "true"}
+	on := tieredSetting("true")
 	if err := errors.Join(tables.PutSettings(messagingtest.Settings()),
 		tables.RaiseLevel(command.Raise{Level: command.LevelTier}), tables.PutKV(on)); err != nil {
 		t.Fatal(err)
@@ -83,4 +83,29 @@ func TestFullFollowersMoveOneSegmentInARound(t *testing.T) {
 			t.Errorf("with %s, %d segments have moved, want %d: %+v", name, f.low/segment, c.want, l.Stalled())
 		}
 	}
+}
+
+var errFailed = errors.New("it has failed")
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func tieredSetting(value string) command.KVPut {
+	return command.KVPut{Namespace: metadata.SettingsNamespace, Key: metadata.TieredStorageSetting, Value: value}
+}
+
+// addRow records that parts of a topic have moved to the bucket. It trims no store.
+func addRow(
+	t *testing.T, tables *metadata.Tables, row command.TieredSegment, topic string, parts ...command.QueuePart,
+) {
+	t.Helper()
+	settings, _ := tables.Settings()
+	o := &command.Offload{From: row.From, Segment: &row, Kept: map[string][]command.QueuePart{topic: parts}}
+	o.Terms.Settings = tables.ChangedSettings()
+	end := row.From + settings.SegmentSize
+	must(t, tables.Offload(command.LogTrim{MinOffset: end, Offload: o}, row.From, end+1))
 }

@@ -59,3 +59,41 @@ func TestAGivenUpTransactionIsLostOnlyBeforeItExpires(t *testing.T) {
 		}
 	})
 }
+
+func TestTheWaitForTheCopiesOfTransactionsBeginsAgainWithEachSegment(t *testing.T) {
+	m := newMover(t)
+	var copied int64
+	m.cfg.GiveUpTransactions = func(context.Context, int64, int64) (int64, error) { return copied, errFailed }
+	rounds := func(count int, want int64) {
+		t.Helper()
+		for range count {
+			if got, _ := m.giveUpTransactions(t.Context(), trigger{forSpace, 2}, 0, 0, 2*segment); got != want {
+				t.Fatalf("the deletion may go up to %d, want %d", got, want)
+			}
+		}
+	}
+	rounds(grace, 0)
+	copied = segment
+	rounds(1, segment)
+	copied = 0
+	for range 2 {
+		rounds(grace, 0)
+		rounds(1, segment)
+	}
+}
+
+func TestTheOutlookNamesTheCopiesThatADeletionWaitsFor(t *testing.T) {
+	for saved, want := range map[int64]string{0: "timers", 2 * segment: "open transactions"} {
+		save := func(context.Context, int64) (int64, error) { return saved, errFailed }
+		l := newLoop(Config{
+			Store:              &fakeStore{ages: hours(100, 90, 1), space: used(80), now: time.Now},
+			Holders:            []Holder{{"timers", save}},
+			GiveUpTransactions: func(context.Context, int64, int64) (int64, error) { return 0, errFailed },
+		})
+		l.round(t.Context())
+		l.Watch.look()
+		if got := l.Watch.Outlook().DeletionWaitsFor; got != "the copies of "+want+" (it has failed)" {
+			t.Errorf("the deletion waits for %q, want the copies of %s", got, want)
+		}
+	}
+}

@@ -3,11 +3,13 @@ package retention
 import (
 	"bytes"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
 	"raftmq/scripts/testkit"
 
 	"github.com/hashicorp/go-hclog"
@@ -194,5 +196,38 @@ func TestATieredDiskIsExpectedToFillOnlyWhileOffloadingFallsBehind(t *testing.T)
 				t.Errorf("%s, step %d: the outlook is %+v, want a filling disk: %t", name, i, o, s.fills)
 			}
 		}
+	}
+}
+
+func TestATieredDiskDeletesNothingAndHasTheRateOfAllSamples(t *testing.T) {
+	now := time.Date(2024, 5, 6, 12, 0, 0, 0, time.UTC)
+	f := &fakeStore{ages: hours(9, 8, 0), space: used(50), written: 7000, now: func() time.Time { return now }}
+	w := newLoop(Config{Store: f, Tables: tieredTables(t), Current: usual(nil, true), Now: f.now}).Watch
+	w.look()
+	for _, c := range []struct {
+		after time.Duration
+		rate  int64
+	}{{time.Second, 100}, {39 * time.Second, 50}} { // The first second counts as the shortest window.
+		now = now.Add(c.after)
+		f.written += 1000
+		w.look()
+		if o := w.Outlook(); o.BytesPerSecond != c.rate || o.Deletes || o.LimitPercent != 90 {
+			t.Errorf("the outlook is %+v, want %d bytes per second and refusals at 90 percent", o, c.rate)
+		}
+	}
+}
+
+func TestOtherFilesCountFromTheMarginOnAndPutTheOlderHalfAtRisk(t *testing.T) {
+	now := time.Date(2024, 5, 6, 12, 0, 0, 0, time.UTC)
+	f := &fakeStore{ages: hours(repeat(1, 10)...), space: used(79), now: func() time.Time { return now }}
+	w := newLoop(Config{Store: f, Current: usual(nil, true), Now: f.now}).Watch
+	w.cfg.Unread = func(from, _, to int64) ([]command.Loss, error) {
+		return []command.Loss{{ByDisk: (to - from) / segment}}, nil
+	}
+	w.look()
+	now, f.space = now.Add(windows[0]), used(85-nearPercent)
+	w.look()
+	if o := w.Outlook(); o.BytesPerSecond != segment/10 || !slices.Equal(o.AtRisk, []command.Loss{{ByDisk: 5}}) {
+		t.Errorf("the outlook is %+v, want a segment in ten seconds, and five of ten segments at risk", o)
 	}
 }
