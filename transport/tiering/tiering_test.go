@@ -131,3 +131,31 @@ func TestTheMetricsOfTieredStorage(t *testing.T) {
 		}
 	})
 }
+
+func TestAStallIsAWarningOnlyBeyondItsNormalTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := tieredReporter(t)
+		for want, lasts := range []time.Duration{normalStall, normalStall + time.Millisecond} {
+			stall := &retention.Stall{Since: time.Now().Add(-lasts), Err: tier.ErrNoSum}
+			r.Stalled = func() *retention.Stall { return stall }
+			var s api.NodeStatus
+			r.AddStatus(&s)
+			if len(s.Warnings) != want {
+				t.Errorf("a stall of %v has the warnings %q", lasts, s.Warnings)
+			}
+		}
+	})
+}
+
+func TestTieredStorageMayBeOffWhileNoTopicOutlivesTheLog(t *testing.T) {
+	r := plainReporter()
+	off := command.KVPut{Namespace: metadata.SettingsNamespace, Key: metadata.TieredStorageSetting, Value: "false"}
+	must(t, r.Tables.PutSettings(messagingtest.Settings()))
+	must(t, r.Tables.RaiseLevel(command.Raise{Level: command.LevelTier}))
+	must(t, r.Tables.PutKV(off))
+	var s api.NodeStatus
+	r.AddStatus(&s)
+	if len(s.Warnings) > 0 {
+		t.Errorf("the warnings are %q", s.Warnings)
+	}
+}

@@ -132,3 +132,13 @@ func TestATopicOutlivesTheLogOnlyByItsOwnSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestAQueueThatIsOnlyReadStillHoldsMessages(t *testing.T) {
+	r, shrunk := tieredReporter(t), messaging.NewTopic("B", 3)
+	shrunk.WriteQueueNums = 1
+	must(t, r.Tables.PutTopic(command.TopicPut{Topic: shrunk}))
+	want := []api.Holder{{Topic: "B", Messages: 42, Tiered: 30}}
+	if got := r.Topic(t.Context(), "B").Holders; !reflect.DeepEqual(got, want) {
+		t.Errorf("the holders are %+v, want %+v", got, want)
+	}
+}
