@@ -6,10 +6,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"raftmq/commitlog/pace"
 	"raftmq/scripts/testkit"
 )
 
@@ -120,5 +122,45 @@ func TestAFailedPutNamesTheWholePath(t *testing.T) {
 	}
 	if err := folder.Put(t.Context(), "object", nil); err == nil || !strings.Contains(err.Error(), obstacle) {
 		t.Errorf("the error is %v, want one about %s", err, obstacle)
+	}
+}
+
+func TestTheMissingFoldersAreListedFromTheInnermostOn(t *testing.T) {
+	outer := filepath.Join(t.TempDir(), "outer")
+	folder := Folder(filepath.Join(outer, "inner"))
+	if got, want := folder.MissingDirs(t.Context()), []string{string(folder), outer}; !slices.Equal(got, want) {
+		t.Errorf("the missing folders are %q, want %q", got, want)
+	}
+	must(t, folder.Put(t.Context(), "object", nil))
+	if got := folder.MissingDirs(t.Context()); len(got) > 0 {
+		t.Errorf("after a Put, the missing folders are %q", got)
+	}
+}
+
+func TestAListFailsIfItCannotDescribeAnObject(t *testing.T) {
+	folder := Folder(t.TempDir())
+	must(t, folder.Put(t.Context(), TierDir+"/object", nil))
+	must(t, os.Chmod(folder.Where(TierDir), 0o400))
+	defer func() { must(t, os.Chmod(folder.Where(TierDir), 0o700)) }()
+	if _, err := os.Stat(folder.Where(TierDir + "/object")); err == nil {
+		t.Skip("permissions do not restrict this user")
+	}
+	if list, err := folder.List(t.Context(), TierDir); !errors.Is(err, os.ErrPermission) {
+		t.Errorf("the list is %v, %v", list, err)
+	}
+}
+
+func TestAFileIsWrittenBackInWholeSlices(t *testing.T) {
+	file, err := os.Create(filepath.Join(t.TempDir(), "object"))
+	must(t, err)
+	defer file.Close()
+	w := &writeback{file: file}
+	for _, step := range []struct{ bytes, started int64 }{
+		{pace.Slice - 1, 0}, {1, pace.Slice}, {2*pace.Slice + 1, 3 * pace.Slice},
+	} {
+		_, err := w.Write(make([]byte, step.bytes))
+		if err != nil || w.started != step.started {
+			t.Errorf("of %d bytes, %d are being written back, want %d: %v", w.done, w.started, step.started, err)
+		}
 	}
 }
