@@ -126,3 +126,39 @@ func TestEachRuleForTheNameOfALiteTopicCountsAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRoomForALinkFollowsOneSeparator(t *testing.T) {
+	for props, kept := range map[string]string{"": "", "\x02": "", "K\x01v": "K\x01v", "K\x01v\x02": "K\x01v"} {
+		if got := AppendEmptyLiteLink([]byte(props)); string(got) != kept+emptyLiteLink {
+			t.Errorf("%q has become %q", props, got)
+		}
+	}
+}
+
+func TestALinkWithImpossibleNumbersIsNone(t *testing.T) {
+	for link, want := range map[LiteLink]bool{
+		{Stream: 1}: true, {}: false, {Stream: 1, Offset: -1}: false, {Stream: 1, Previous: -1}: false,
+	} {
+		v := recordWith("T", []byte(goldenLink))
+		PatchLiteLink(v, []byte("a"), link, 900)
+		if _, _, ok := LiteLinkOf(v); ok != want {
+			t.Errorf("%+v is a link: %t", link, ok)
+		}
+	}
+}
+
+func TestNotesNeedBothTheirTopicAndTheirType(t *testing.T) {
+	host := netip.MustParseAddrPort("127.0.0.1:1")
+	rollback := Append(nil, &Message{Topic: []byte("T"), SysFlag: SysFlagRollback, BornHost: host, StoreHost: host})
+	if IsLiteNotes(rollback) || IsLiteNotes(recordWith(liteNotesTopic, nil)) {
+		t.Error("a message counts as notes")
+	}
+}
+
+// All nodes must cut the notes at the same place.
+func TestARecordOfNotesEndsAtThreeThousandBytes(t *testing.T) {
+	records, n := EncodeLiteNotes(slices.Repeat([]LiteNote{{1, 1, 1}}, 1001)) // Each note takes three bytes.
+	if size := len(View(records).Body()); n != 2 || size != 3000 {
+		t.Errorf("%d records, of which the first has a body of %d bytes", n, size)
+	}
+}
