@@ -103,3 +103,39 @@ func TestDamageMetLater(t *testing.T) {
 		}
 	})
 }
+
+// damagedStore returns a store without peers that has two messages in A/0, of which one has a damaged body.
+func damagedStore(t *testing.T, victim int) (s *Store, position int64) {
+	cfg := quiet(t, t.TempDir())
+	cfg.ScrubRate, cfg.Logger, cfg.Copies = 0, nil, new(peers).copies
+	s = open(t, cfg)
+	var positions []int64
+	for index := range uint64(2) {
+		appended := apply(t, s, index+1, command{topic: "A", bodies: [][]byte{body(50)}})
+		positions = append(positions, appended[0].PhyOffset)
+	}
+	settle(t, s)
+	harmLog(t, cfg.Dir, positions[victim]+100)
+	return s, positions[victim]
+}
+
+func TestAReadThatFindsNewDamageReturnsNoMessage(t *testing.T) {
+	s, _ := damagedStore(t, 1)
+	var res GetResult
+	defer res.Release()
+	s.Get(&GetRequest{Topic: []byte("A"), MaxMsgs: 2}, &res)
+	if res.Status != OffsetFoundNull || res.NextBeginOffset != 0 || len(split(t, &res)) > 0 || res.MaxOffset != 2 {
+		t.Errorf("%v with %d messages, next %d of %d", res.Status, res.Count, res.NextBeginOffset, res.MaxOffset)
+	}
+}
+
+func TestAFailedRepairOfTheOldestBytesIsReported(t *testing.T) {
+	s, position := damagedStore(t, 0)
+	if s.VerifyLog(position, position+1) == nil {
+		t.Fatal("the damage was not found")
+	}
+	eventually(t, "the reason is reported", func() bool {
+		damaged := s.RepairStats().Damaged
+		return len(damaged) == 1 && damaged[0].Tried == errNoCopy.Error()
+	})
+}

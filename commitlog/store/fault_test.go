@@ -21,6 +21,9 @@ type failingFS struct {
 	lazyFS
 	armed atomic.Bool
 	fail  func(op, path string) error
+	// No file gets blocks from the offset fullFrom on, unless that is 0. With unwritable, writes to the log fail.
+	fullFrom   atomic.Int64
+	unwritable atomic.Bool
 }
 
 func (f *failingFS) check(op, path string) error {
@@ -54,6 +57,20 @@ func (h *failingHandle) SyncRange(off, n int64) error {
 		return err
 	}
 	return h.Handle.SyncRange(off, n)
+}
+
+func (h *failingHandle) Allocate(off, n int64) error {
+	if from := h.f.fullFrom.Load(); from > 0 && off+n > from {
+		return mappedfile.ErrNoSpace
+	}
+	return h.Handle.Allocate(off, n)
+}
+
+func (h *failingHandle) WriteAt(b []byte, off int64) error {
+	if h.f.unwritable.Load() && strings.Contains(h.path, commitLogDir) {
+		return errDisk
+	}
+	return h.Handle.WriteAt(b, off)
 }
 
 // TestFatalOnce: the first failure is reported once, all waiting calls return, later appends are
@@ -191,5 +208,18 @@ func TestFailedAppend(t *testing.T) {
 	s = open(t, cfg)
 	if r := s.Recovered(); r.RaftIndex < 20 || r.RaftIndex >= index {
 		t.Fatalf("recovered %+v, failed at %d", r, index)
+	}
+}
+
+func TestAFailedCommitForThePublishedEndStopsTheNode(t *testing.T) {
+	files := &failingFS{}
+	cfg := pooled(t, t.TempDir())
+	cfg.FS, cfg.Logger, cfg.OnFatal = files, nil, func(error) {}
+	s := open(t, cfg)
+	apply(t, s, 1, command{topic: "A", bodies: [][]byte{body(50)}})
+	s.Publish()
+	files.unwritable.Store(true)
+	if end := s.PublishedEnd(); end != 0 || !errors.Is(s.alive(), errDisk) {
+		t.Errorf("the end is %d, and the store's failure is %v", end, s.alive())
 	}
 }

@@ -418,7 +418,9 @@ func TestDamageThatRetentionDeletesEndsItsRepair(t *testing.T) {
 // The first entry of a segment begins with the blank at the end of the segment before.
 func TestDamageInAnEntryWhoseBeginningIsDeletedIsRepaired(t *testing.T) {
 	t.Run("a read finds it", func(t *testing.T) {
-		repairOldestEntry(t, func(s *Store) bool { return s.DamageAt(testSegment) != nil })
+		repairOldestEntry(t, func(s *Store) bool {
+			return s.DamageAt(testSegment-1) == nil && s.DamageAt(testSegment) != nil // No deleted byte is damaged.
+		})
 	})
 	t.Run("the scrub finds it", func(t *testing.T) {
 		repairOldestEntry(t, func(s *Store) bool {

@@ -87,3 +87,18 @@ func TestAPowerCutDuringAMoveLeavesNoSealWithoutItsBytes(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyNeedsOnlyThePiecesOfItsRange(t *testing.T) {
+	files, all := faultfile.New(), stagedBytes(3*movedPieceBytes)
+	s, _ := sealInPieces(t, files, all)
+	from, to := int64(stagedFrom+movedPieceBytes), int64(stagedFrom+2*movedPieceBytes)
+	for _, first := range []int64{stagedFrom, to} {
+		if err := files.Remove("staging/" + pieceName(first)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var got bytes.Buffer
+	if err := s.CopyTo(from, to, &got); err != nil || !bytes.Equal(got.Bytes(), all[movedPieceBytes:][:to-from]) {
+		t.Errorf("%d bytes: %v", got.Len(), err)
+	}
+}

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"raftmq/commitlog/mappedfile"
@@ -61,5 +63,50 @@ func TestAFrameWithAnImpossibleLengthIsNone(t *testing.T) {
 		if f, ok := frameAt(append(b, body...), 7); ok != (want != nil) || !bytes.Equal(f.bytes, want) {
 			t.Errorf("the length %#x gives %d bytes, %t", length, len(f.bytes), ok)
 		}
+	}
+}
+
+// stagingIn returns an empty staging that omits zeros, in pieces of a size.
+func stagingIn(t *testing.T, files mappedfile.FS, pieceSize int64) *Staging {
+	s, err := OpenStaging(files, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	s.OmitZeros(true)
+	s.SetPieceSize(pieceSize)
+	if err := s.Begin(0, false); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestAPageOfZerosFitsIntoTheLastBytesOfAPiece(t *testing.T) {
+	s := stagingIn(t, lazyFS{}, 4096)
+	first, zeros := stagedBytes(4096-pieceHeaderSize-2*frameHeaderSize), make([]byte, mappedfile.PageSize)
+	want := slices.Concat(first, zeros)
+	var got bytes.Buffer
+	if err := errors.Join(s.Append(first), s.Append(zeros), s.CopyTo(0, int64(len(want)), &got)); err != nil {
+		t.Fatal(err)
+	}
+	if len(s.pieces) != 1 || !bytes.Equal(got.Bytes(), want) {
+		t.Errorf("%d files have %d bytes", len(s.pieces), got.Len())
+	}
+}
+
+func TestAFrameThatIsLargerThanAPieceIsStagedAfterTheDiskWasFull(t *testing.T) {
+	files, want := &failingFS{}, stagedBytes(5000)
+	s := stagingIn(t, files, 4096)
+	files.fullFrom.Store(pieceHeaderSize)
+	if err := s.Append(want); !errors.Is(err, mappedfile.ErrNoSpace) {
+		t.Fatalf("on the full disk: %v", err)
+	}
+	files.fullFrom.Store(0)
+	var got bytes.Buffer
+	if err := errors.Join(s.Append(want), s.CopyTo(0, 5000, &got)); err != nil {
+		t.Fatal(err)
+	}
+	if len(s.pieces) != 1 || !bytes.Equal(got.Bytes(), want) {
+		t.Errorf("%d files have %d bytes", len(s.pieces), got.Len())
 	}
 }
