@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/platform"
 	"raftmq/commitlog/record"
 )
@@ -53,11 +54,15 @@ func TestBytesOfAClosedSegment(t *testing.T) {
 	}
 }
 
+func emptyLogLike(t *testing.T, other *Log) *Log {
+	cfg := testConfig(t.TempDir())
+	cfg.SegmentSize = other.cfg.SegmentSize
+	return openLog(t, cfg)
+}
+
 func TestAClosedSegmentIsInstalledWithTheSameBytes(t *testing.T) {
 	leader, _ := closedLog(t)
-	cfg := testConfig(t.TempDir())
-	cfg.SegmentSize = leader.cfg.SegmentSize
-	follower := openLog(t, cfg)
+	follower := emptyLogLike(t, leader)
 	defer closeLog(t, follower)
 	for piece := range slices.Chunk(content(t, leader), 10_000) {
 		if err := follower.WriteRaw(piece); err != nil {
@@ -113,5 +118,46 @@ func TestChecksumSkipsOnlyAnUnwrittenFiller(t *testing.T) {
 		if want := crc32.Checksum(content(t, l), castagnoli); sum != want || err != nil {
 			t.Errorf("damaged: %t: the checksum is %#x, %v, want %#x", damaged, sum, err, want)
 		}
+	}
+}
+
+func TestTheFlagOfAnotherRecordIsNoFiller(t *testing.T) {
+	for topic, sysFlag := range map[string]int32{"T": record.SysFlagRollback, openingTopic: 0} {
+		m := record.Message{Topic: []byte(topic), Flag: 7, SysFlag: sysFlag, BornHost: testHost, StoreHost: testHost}
+		if got := FillerBefore(record.Append(nil, &m)); got != 0 {
+			t.Errorf("a record of %s follows a filler of %d bytes", topic, got)
+		}
+	}
+}
+
+func TestAnInstalledFillerIsNotWritten(t *testing.T) {
+	leader, _ := closedLog(t)
+	follower := emptyLogLike(t, leader)
+	size := leader.cfg.SegmentSize
+	if !leader.log.IsHole(size/2, size) {
+		t.Skip("the file system reports no hole")
+	}
+	for page := range slices.Chunk(content(t, leader), mappedfile.PageSize) {
+		if err := follower.WriteRaw(page); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !follower.log.IsHole(size/2, size) {
+		t.Error("the follower has written the filler")
+	}
+}
+
+func TestRawZerosAtTheStartOfASegmentCanBeDiscarded(t *testing.T) {
+	leader, _ := closedLog(t)
+	follower := emptyLogLike(t, leader)
+	if err := follower.WriteRaw(make([]byte, leader.MaxOffset())); err != nil {
+		t.Fatal(err)
+	}
+	err := errors.Join(follower.DiscardRaw(), follower.WriteRaw(content(t, leader)))
+	if err := errors.Join(err, follower.Restore(leader.Position())); err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(content(t, follower), content(t, leader)) {
+		t.Error("the logs differ")
 	}
 }

@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"raftmq/commitlog/faultfile"
+	"raftmq/commitlog/mappedfile"
 	"raftmq/scripts/testkit"
 )
 
@@ -236,6 +239,18 @@ func TestJournalRebuildWithoutReplayCutsNothing(t *testing.T) {
 		t.Fatalf("without records behind the snapshot: %v", err)
 	}
 	closeLog(t, l)
+}
+
+// A crash may come between the creation of a segment's file and the setting of its size.
+func TestAnEmptyFileHasNoRecordBehindTheSnapshot(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("%020d", 0)), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	l := Log{cfg: Config{Dir: dir, FS: mappedfile.OS{}}}
+	if !l.endsBy(0) {
+		t.Error("the log may have records")
+	}
 }
 
 // TestJournalRebuildRejectsDamage: without a journal the records must be undamaged up to the

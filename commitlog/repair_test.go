@@ -394,3 +394,28 @@ func TestRepairInstalledRange(t *testing.T) {
 		}
 	}
 }
+
+func TestARepairFreesItsWholeRangeDespiteOtherDamageInTheSegment(t *testing.T) {
+	l := openLog(t, keepDamaged(faultfile.New()))
+	for index := uint64(1); l.MaxOffset() <= testSegment; index++ {
+		apply(t, l, index, "T", 0, records("T", 0, 1, 1000, 1, 0), 1)
+	}
+	good := content(t, l)
+	sums := func(int64) (uint32, bool) { return crc32.Checksum(good[:testSegment], castagnoli), true }
+	peer := func(from, to int64, w io.Writer) error {
+		_, err := w.Write(good[from:to])
+		return err
+	}
+	if err := errors.Join(l.log.Overwrite([]byte{0}, 1500), l.log.Overwrite([]byte{0}, 5500)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := l.Quarantine(l.DamageAt(0, 2000, errBytes)); err != nil { // Its first entry is intact.
+		t.Fatal(err)
+	}
+	if err := repairAll(l, sums, peer); err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(content(t, l)[:5000], good[:5000]) {
+		t.Error("the repaired bytes differ")
+	}
+}
