@@ -20,6 +20,7 @@ func TestCommitsAreIgnoredUntilAllProposedResetsHaveAResult(t *testing.T) {
 	laterFails()
 	n.wantIgnored(first, false)
 	n.wantIgnored(second, false)
+	want(t, "the number of queues that are still remembered", len(n.storing), 0)
 }
 
 // The end would be applied after the new reset, and would remove it.
@@ -90,4 +91,17 @@ func TestTheResetOfBroadcastersEndsAfterAMinute(t *testing.T) {
 	n.wantVerdict(broadcasterAt(1, 15), Serve)
 	n.pass(time.Minute + instant)
 	n.wantPending(false)
+}
+
+// A node tells a repeated reset from the former reset only by its id.
+func TestANewLeaderRepeatsNoIDOfAReset(t *testing.T) {
+	n := newNode(t)
+	n.reset(first, 7, metadata.Members)
+	n.wantVerdict(at(7), Serve)
+	formerLeader := n.Gate
+	n.pass(time.Second)
+	n.replaceLeader()
+	n.reset(first, 7, metadata.Members)
+	n.Gate = formerLeader
+	n.wantVerdict(at(15), Move)
 }
