@@ -162,3 +162,61 @@ func TestOffsetsStayInDoubtUntilTheyAreLowered(t *testing.T) {
 		})
 	}
 }
+
+func TestAConnectionIsJudgedOnceAfterAProof(t *testing.T) {
+	w, c := provedLate(t), connect("")
+	w.expectRead(c, 10, 10)
+	w.expectRead(c, 40, 40)
+}
+
+func TestAReturnFromBeforeAProofIsNotRecorded(t *testing.T) {
+	w := newWorld(t)
+	w.restore()
+	w.elect(true)
+	w.expectRead(connect(""), 10, 10)
+	w.must(w.HistoryChecked(t.Context(), "p"))
+	w.pass(time.Second)
+	w.expectReturn(metadata.Return{})
+}
+
+// A commit would also drop the messages that the consumer group has popped.
+func TestAnOffsetAtThePositionIsNotCommittedAgain(t *testing.T) {
+	w := provedLate(t)
+	w.tables.SetOffset(command.ConsumerOffset{Group: "g", Topic: "t", Offset: 10})
+	w.cfg.Commit = func(ctx context.Context, changes ...command.Change) error {
+		if changes[0].Kind() == command.KindOffsetsCommit {
+			t.Errorf("%+v is committed", changes)
+		}
+		return w.commit(ctx, changes...)
+	}
+	w.pass(time.Second)
+	if _, doubted := w.tables.DoubtedOffsets(); doubted {
+		t.Error("the offsets stay in doubt")
+	}
+}
+
+func TestAnUndecidedPullDoesNotCountAsStale(t *testing.T) {
+	w, c := newWorld(t), connect("")
+	w.restore()
+	w.cfg.Log = partlyFetched{w, 10}
+	w.expectRead(c, 10, Undecided)
+	w.cfg.Log = w
+	w.expectRead(c, 10, 10)
+	w.pass(time.Second)
+	w.expectReturn(metadata.Return{Millis: 1000})
+}
+
+func TestAnUndecidedCommitJustifiesNoLowerCommit(t *testing.T) {
+	w, c := newWorld(t), connect("")
+	w.restore()
+	w.expectRead(c, 40, 10)
+	w.expectRead(c, 10, 10)
+	w.cfg.Log = partlyFetched{w, 10}
+	if resume, stale := w.Commit(c, 35); resume != Undecided || !stale {
+		t.Errorf("without the bucket, the verdict is %d, %t", resume, stale)
+	}
+	w.cfg.Log = w
+	if resume, stale := w.Commit(c, 30); resume != 10 || !stale {
+		t.Errorf("with the bucket, the verdict is %d, %t", resume, stale)
+	}
+}

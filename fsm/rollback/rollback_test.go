@@ -2,14 +2,18 @@ package rollback
 
 import (
 	"context"
+	"errors"
 	"net/netip"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-
-	"github.com/hashicorp/go-hclog"
 )
 
 // world has one queue, in which each message takes one byte of the log.
@@ -267,15 +271,19 @@ func TestASeekOfAConsumerGroupThatNoHeartbeatHasNamed(t *testing.T) {
 }
 
 func TestARevokedSeekMovesNoConsumerForward(t *testing.T) {
-	w, seeker := newWorld(t), connect("")
-	w.restore()
-	other := seeker
-	other.Group = []byte("started-later")
-	w.ToldFirst(seeker.Conn, "t", 0)
-	w.ToldEnd(seeker.Conn, "t", 0, 100)
-	w.expectRead(seeker, 40, 40)
-	w.expectRead(other, 10, 10)
-	w.expectRead(seeker, 3, 3)
+	for _, offset := range []int64{3, 10} {
+		w, seeker := newWorld(t), connect("")
+		w.restore()
+		other := seeker
+		other.Group = []byte("started-later")
+		w.ToldFirst(seeker.Conn, "t", 0)
+		w.ToldEnd(seeker.Conn, "t", 0, 100)
+		w.expectRead(seeker, 40, 40)
+		w.expectRead(other, 10, 10)
+		if resume, stale := w.Pull(seeker, offset, -1); stale {
+			t.Errorf("a pull at %d is moved to %d", offset, resume)
+		}
+	}
 }
 
 func TestAnOperatorEndsTheMark(t *testing.T) {
@@ -292,5 +300,55 @@ func TestAnOperatorEndsTheMark(t *testing.T) {
 	w.pass(time.Second)
 	if keys := w.tables.KVNamespace(metadata.RemovedNamespace); keys != nil {
 		t.Errorf("the tables keep %q", keys)
+	}
+}
+
+func TestTheConsumerGroupsOfToolsReadAtAnyOffset(t *testing.T) {
+	w, tool := newWorld(t), connect("")
+	w.restore()
+	tool.Group = []byte(record.BuiltinGroups[0])
+	w.expectRead(tool, 40, 40)
+}
+
+func TestWithoutAMarkOrAStartARequestNeitherWaitsNorLeavesATrace(t *testing.T) {
+	w, c := newWorld(t), connect("")
+	w.elect(false)
+	w.cfg.CatchUp = func() bool {
+		t.Error("a request waits for the leader to catch up")
+		return true
+	}
+	w.Told(c.Conn, "t", 0, 5)
+	w.expectRead(c, 40, 40)
+	if _, stale := w.Commit(c, 40); stale || len(w.conns) > 0 {
+		t.Errorf("the commit is stale: %t; %d connections are remembered", stale, len(w.conns))
+	}
+}
+
+func TestOnlyAFailedRecordIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		w := newWorld(t)
+		w.restore()
+		w.expectRead(connect(""), 10, 10)
+		w.cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+		w.cfg.Commit = func(context.Context, ...command.Change) error {
+			w.cfg.Commit = w.commit
+			return errors.New("no quorum")
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 7*recordEvery/2)
+		defer cancel()
+		w.Run(ctx)
+		if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "no quorum") {
+			t.Errorf("three rounds have logged %q", text)
+		}
+		w.expectReturn(metadata.Return{Millis: 1000})
+	})
+}
+
+// expectReturn checks the record of consumer group g, which is zero if that has not returned.
+func (w *world) expectReturn(want metadata.Return) {
+	w.t.Helper()
+	if got, _ := w.tables.ReturnOf(metadata.QueueReader{Group: "g", Topic: "t"}); got != want {
+		w.t.Errorf("the recorded return is %+v, want %+v", got, want)
 	}
 }
