@@ -3,6 +3,7 @@ package queues_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,4 +36,13 @@ func TestAwaitWaitsOnlyForTheBucket(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestFetchRecordPassesOnTheStateOfTheDownloadAndKeepsNoView(t *testing.T) {
+	reader, source := newNode(t).readerOfRetry("%RETRY%g")
+	for _, source.err = range []error{queues.ErrFetching, nil} {
+		if err := reader.FetchRecord(0); fmt.Sprint(err) != fmt.Sprint(source.err) || source.views != 0 {
+			t.Errorf("the error is %v, want %v; %d views are kept", err, source.err, source.views)
+		}
+	}
 }

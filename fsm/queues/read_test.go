@@ -192,3 +192,15 @@ func TestNoLookupCountsWhileTheLogIsReplaced(t *testing.T) {
 		}
 	}
 }
+
+func TestBytesBehindIsZeroForAnUnknownMessage(t *testing.T) {
+	n := newNode(t)
+	n.send()
+	n.AwaitDispatch()
+	_, end := n.Store.LogRange()
+	for offset, want := range []int64{end, 0} {
+		if got := n.Queues.BytesBehind([]byte("T"), 0, int64(offset)); got != want {
+			t.Errorf("offset %d is %d bytes behind, want %d", offset, got, want)
+		}
+	}
+}

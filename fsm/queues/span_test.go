@@ -1,6 +1,11 @@
 package queues
 
-import "testing"
+import (
+	"slices"
+	"testing"
+
+	"raftmq/fsm/metadata"
+)
 
 // queue is one queue with the floor of its topic.
 type queue struct{ first, end, floor int64 }
@@ -25,5 +30,31 @@ func TestLag(t *testing.T) {
 		if next, lag := s.Next(tt.committed), s.Lag(tt.committed); next != tt.next || lag != tt.lag {
 			t.Errorf("%s: next offset %d and lag %d, want %d and %d", tt.name, next, lag, tt.next, tt.lag)
 		}
+	}
+}
+
+// topic has some queues, and notes for which of them the first offset is looked up.
+type topic struct {
+	queues []queue
+	looked []int32
+}
+
+func (t *topic) MaxOffset(_ string, id int32) int64 { return t.queues[id].end }
+
+func (t *topic) MinOffset(_ string, id int32) int64 {
+	t.looked = append(t.looked, id)
+	return t.queues[id].first
+}
+
+func TestOnlyQueuesWithMessagesAreFilled(t *testing.T) {
+	bounds := &topic{queues: []queue{{}, {first: 5, end: 5}, {first: 5, end: 6}}}
+	filled := FilledOf(bounds, metadata.New())
+	for range 2 {
+		if got := filled("T", 3); !slices.Equal(got, []int32{2}) {
+			t.Errorf("the queues %v are filled", got)
+		}
+	}
+	if !slices.Equal(bounds.looked, []int32{1, 2}) {
+		t.Errorf("the queues %v were looked at, want each used queue once", bounds.looked)
 	}
 }
