@@ -1,11 +1,16 @@
 package fsm
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"raftmq/commitlog/store"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/raftlog"
 )
 
 // crowdedStore has no room for a second copy of the staged bytes.
@@ -124,4 +129,69 @@ func (f *follower) stopWhileInstallingWithoutRoom(t *testing.T, snapshotID strin
 		t.Fatalf("the installation was not interrupted: %v", err)
 	}
 	f.close()
+}
+
+// watchedStore notes what a restore asks for, and whether the tables were marked as behind the log meanwhile.
+type watchedStore struct {
+	Store
+	tables    *metadata.Tables
+	room      int64
+	behindLog bool
+}
+
+func (s *watchedStore) HasRoomFor(bytes int64) bool {
+	s.room = bytes
+	return true
+}
+
+func (s *watchedStore) Restore(p store.Position) error {
+	s.behindLog = s.tables.BehindLog.Load()
+	return s.Store.Restore(p)
+}
+
+func TestAnInstallationNeedsRoomForTwiceTheMissingBytes(t *testing.T) {
+	logs := script(t, 9)
+	leader, _, _ := leaderWithSnapshot(t, logs[:12])
+	f := openFollower(t, t.TempDir(), map[string]*follower{"leader": leader})
+	f.fsm.ApplyBatch(logs[:8])
+	missing := leader.store.Position().LogEnd - f.store.Position().LogEnd
+	watched := &watchedStore{Store: f.store, tables: f.tables}
+	f.fsm.cfg.Store = watched
+	f.install(t, leader)
+	if watched.room != 2*missing || missing == 0 {
+		t.Errorf("%d bytes were missing, and the follower has asked for room for %d", missing, watched.room)
+	}
+	if watched.behindLog {
+		t.Error("the tables counted as behind the log, although the snapshot trims nothing")
+	}
+}
+
+func TestAnOwnSnapshotLeavesTheSnapshotThatWaitsForItsInstallation(t *testing.T) {
+	logs := script(t, 9)
+	leader, meta, snapshot := leaderWithSnapshot(t, logs[:12])
+	f := openFollower(t, t.TempDir(), map[string]*follower{"leader": leader})
+	f.fsm.ApplyBatch(logs[:8])
+	id := f.receiveAndTake(t, meta, snapshot)
+	f.snapshot(t, logs[7].Index)
+	f.restore(t, id)
+	if got, want := f.store.Position().LogEnd, leader.store.Position().LogEnd; got != want {
+		t.Errorf("the log ends at %d, and the leader's log at %d", got, want)
+	}
+}
+
+func TestADamagedSnapshotHidesNoInterruptedInstallation(t *testing.T) {
+	leader, meta, snapshot := leaderWithSnapshot(t, script(t, 9)[:12])
+	f := openFollower(t, t.TempDir(), map[string]*follower{"leader": leader})
+	interrupted := f.receiveAndTake(t, meta, snapshot)
+	damaged := raft.SnapshotMeta{Index: meta.Index + 1, Term: meta.Term}
+	if err := raftlog.WriteSnapshot(f.snaps.inner, damaged, []byte("damaged")); err != nil {
+		t.Fatal(err)
+	}
+	next, _, err := readHead(bytes.NewReader(snapshot))
+	if err := errors.Join(err, f.snaps.removeUninstalled(next)); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := f.snaps.inner.List(); err != nil || len(left) != 1 || left[0].ID == interrupted {
+		t.Errorf("the snapshots %v are left, %v", left, err)
+	}
 }

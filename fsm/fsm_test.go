@@ -4,15 +4,17 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"testing"
 
-	"raftmq/commitlog/store"
-	"raftmq/fsm/command"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
 )
 
 func TestRefusalsAreAnswersAndFailuresStopTheNode(t *testing.T) {
@@ -241,4 +243,15 @@ func FuzzReadHead(f *testing.F) {
 			t.Fatalf("decode∘encode changed %+v to %+v (%v)", h, twice, err)
 		}
 	})
+}
+
+func TestRecordsOfAnImpossibleQueueAreRefusedBeforeTheyAreLinked(t *testing.T) {
+	r, host := openReplica(t, t.TempDir(), nil), netip.MustParseAddrPort("10.0.0.1:1")
+	defer r.store.Close()
+	records := record.Append(nil, &record.Message{Topic: []byte("T"), QueueID: -1, BornHost: host, StoreHost: host})
+	log := entryLog{store: r.store, index: 2, term: 1}
+	result, err := log.AppendTogether(records, 1, func(int64) { t.Error("the record has got a position") })
+	if !errors.Is(result.Err, store.ErrRecords) || err != nil || log.begun {
+		t.Errorf("the result is %+v, %v; the entry has begun: %t", result, err, log.begun)
+	}
 }

@@ -2,9 +2,13 @@ package fsm
 
 import (
 	"math"
+	"net/netip"
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 )
 
 // Batches of any size give the same distance at each entry, and so does a replay after a restart.
@@ -49,5 +53,18 @@ func TestProgressOfOldEntriesIsForgotten(t *testing.T) {
 		if p, ok := h.at(asked); ok != (want > 0) || p.Index != want || p.LogEnd != int64(want) {
 			t.Errorf("at %d: %+v, want entry %d", asked, p, want)
 		}
+	}
+}
+
+func TestMessagesCountOnlyInTheSumOfTheLog(t *testing.T) {
+	r, host := openReplica(t, t.TempDir(), nil), netip.MustParseAddrPort("10.0.0.1:1")
+	defer r.store.Close()
+	r.fsm.ApplyBatch(script(t, 5)[:3])
+	before, _ := r.fsm.ProgressAt(math.MaxUint64)
+	entry, start := command.BeginAppend(command.AppendEntryHead(nil))
+	entry = record.Append(entry, &record.Message{Topic: []byte("T"), BornHost: host, StoreHost: host})
+	r.fsm.Apply(&raft.Log{Index: before.Index + 1, Term: 1, Data: command.EndAppend(entry, start, 1)})
+	if after, _ := r.fsm.ProgressAt(math.MaxUint64); after.Log == before.Log || after.Tables != before.Tables {
+		t.Errorf("a message has changed the progress from %+v to %+v", before, after)
 	}
 }
