@@ -201,3 +201,12 @@ func BenchmarkUnfinished(b *testing.B) {
 		})
 	}
 }
+
+func TestAReleaseLeavesTheEarlierMessagesOfItsChainWithTheirConsumer(t *testing.T) {
+	c := newCluster(t)
+	c.topic("T", 1)
+	c.sendFIFO("a1 a2 a3")
+	c.expect("a1 a2 a3", ordered, by("x"))
+	c.release(1, 2)
+	c.lists(Selection{Group: "g", Client: "x"}, "0/0 in flight x #1 +2")
+}

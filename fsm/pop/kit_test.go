@@ -380,3 +380,9 @@ func (c *cluster) stored(topic string) (all deliveries) {
 	}
 	return all
 }
+
+// expire hides the messages below an offset of queue 0 of T.
+func (c *cluster) expire(first int64) {
+	cuts := map[string]command.Cut{"T": {Version: 1, Firsts: []int64{first}}}
+	c.change(command.KindTopicsCut, command.TopicsCut{Cuts: cuts})
+}

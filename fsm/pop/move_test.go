@@ -161,3 +161,12 @@ func TestAPullerBeginsBeforeMessagesThatCanHaveNoCopy(t *testing.T) {
 	c.pass(invisible)
 	c.expect("b#2", of(group, "T"))
 }
+
+func TestAMoveFromAnEmptyQueueStoresNoOffset(t *testing.T) {
+	c := newCluster(t)
+	c.topic("%RETRY%g", 1)
+	more, err := c.engine.MoveToReceivers(t.Context(), "g", 0)
+	if stored := c.tables.HasOffsets("g", "%RETRY%g"); more || err != nil || stored {
+		t.Errorf("more is %t, the error %v, and an offset is stored: %t", more, err, stored)
+	}
+}

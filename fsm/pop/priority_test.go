@@ -97,3 +97,27 @@ func TestThePriorityFactorLetsLowLevelsThrough(t *testing.T) {
 		}
 	}
 }
+
+func TestALevelAtItsLimitLetsLowerLevelsThrough(t *testing.T) {
+	c := withLevels(t, "2a 2b 0a")
+	c.engine.cfg.MaxUnfinished = 1
+	c.expect("2a")
+	c.expect("0a")
+}
+
+func TestWithoutLevelsAQueueAtItsLimitDoesNotEndTheBatch(t *testing.T) {
+	c := newCluster(t)
+	c.topic("T", 2)
+	c.engine.cfg.MaxUnfinished = 1
+	for queueID := range int32(6) {
+		c.send("T", queueID%2, "m")
+	}
+	b, err := c.engine.Receive(t.Context(), request())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Release()
+	if len(b.Messages) != 2 || b.Rest != 4 {
+		t.Errorf("the batch has %d messages and a rest of %d, want 2 and 4", len(b.Messages), b.Rest)
+	}
+}
