@@ -4,6 +4,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"testing"
+
+	"raftmq/fsm/command"
 )
 
 // streamOffsets forgets no offset.
@@ -71,6 +73,55 @@ func TestATakeFromAStreamNeedsARowOrANewHint(t *testing.T) {
 	} {
 		if r, err := apply(New(offsets{}, c.rows), takeFromNinth(c.indexed)); err != nil || !errors.Is(r.Err, c.want) {
 			t.Errorf("%+v: %v, %v", c, r.Err, err)
+		}
+	}
+}
+
+func TestAnAttemptHoldsAStreamOnlyWhileThatHasEntries(t *testing.T) {
+	s := applied(t, takeFromNinth(500))
+	s.DropStreams(func(string, string) bool { return true })
+	if streams := s.StreamsOfAttempt(head.Subscription, 7); len(streams) > 0 || s.StreamCount() > 0 {
+		t.Errorf("the attempt holds the streams %v, and %d have entries", streams, s.StreamCount())
+	}
+	if len(s.lists.byAttempt) > 0 {
+		t.Errorf("these attempts are remembered: %v", s.lists.byAttempt)
+	}
+}
+
+func TestAResetOfStreamsIgnoresImpossibleIDsAndOffsets(t *testing.T) {
+	s := applied(t, takeChain(Place{}), takeFromNinth(500))
+	reset := command.LiteReset{Topic: "T", Group: "g", Offsets: map[int64]int64{0: 1, 9: -1}}
+	if err := s.resetStreams(reset); err != nil {
+		t.Fatal(err)
+	}
+	wantEntries(t, s, Place{}, 3, 4, 5, 6)
+	wantEntries(t, s, ninth, 4, 5)
+}
+
+func TestOnlyAStreamInWhichNothingIsHeldIsForgotten(t *testing.T) {
+	for millis, remains := range map[int64][]int64{1999: {4, 5}, 3000: nil} {
+		s := applied(t, takeChain(Place{}), takeFromNinth(500))
+		forget := command.LiteForget{Topic: "T", Group: "g", Millis: millis, Streams: []int64{0, 8, 9}}
+		if err := s.forgetStreams(forget); err != nil {
+			t.Fatal(err)
+		}
+		wantEntries(t, s, Place{}, 3, 4, 5, 6)
+		wantEntries(t, s, ninth, remains...)
+	}
+}
+
+func TestWithoutAnOffsetOnlyAPassedMessageCountsAsAcknowledged(t *testing.T) {
+	for _, c := range []struct {
+		ref   Ref
+		stale bool
+	}{
+		{Ref{Place{Stream: 8}, 4, 1000, 2000, true}, false},
+		{Ref{Place{Stream: 8}, 4, 1000, 2000, false}, true},
+		{Ref{ninth, 6, 1000, 2000, true}, true},
+	} {
+		r, err := apply(applied(t, takeFromNinth(500)), (&Ack{head, []Ref{c.ref}}).Encode(nil, 0))
+		if err != nil || errors.As(r.Err, new(*Stale)) != c.stale {
+			t.Errorf("the acknowledgement of %+v has the result %v, %v", c.ref, r.Err, err)
 		}
 	}
 }
