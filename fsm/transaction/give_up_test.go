@@ -227,3 +227,35 @@ func TestAHalfMessageUnderRepairStopsADeletion(t *testing.T) {
 		t.Errorf("the first open half message is %d, want the damaged one", first)
 	}
 }
+
+func TestCopiesNeedRoomForTheirGrowth(t *testing.T) {
+	m := newMachine(t)
+	m.half(1, "")
+	needed := int64(m.firstHalf().Size() + copyGrowth)
+	giveUpWith := func(room int64, want error) {
+		t.Helper()
+		s := m.service(func(c *setup) {
+			c.Proposer, c.Room = fullDisk{m}, func(context.Context) int64 { return room }
+		})
+		if _, err := s.GiveUpBelow(t.Context(), segment, segment); !errors.Is(err, want) {
+			t.Fatalf("with room for %d bytes, the error is %v, want %v", room, err, want)
+		}
+	}
+	giveUpWith(needed-1, ErrNoRoom)
+	giveUpWith(needed, nil)
+	m.wantGivenUp("0")
+	giveUpWith(-1, nil) // A segment without open transactions can be deleted from an overfull disk.
+}
+
+func TestAForcedDeletionCopiesNothingOnceHalfASegmentIsCopied(t *testing.T) {
+	m := newMachine(t)
+	s := m.service(func(c *setup) { c.Proposer = fullDisk{m} })
+	m.half(4, padding(t, segment/4, false)) // The fourth is in the second segment.
+	if err := m.end(2); err != nil {
+		t.Fatal(err)
+	}
+	if safe, err := s.GiveUpBelow(t.Context(), segment, 2*segment); safe != 2*segment || err != nil {
+		t.Fatal(safe, err)
+	}
+	m.wantGivenUp("01")
+}

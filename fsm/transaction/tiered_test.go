@@ -7,6 +7,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/fsm/arrivals"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 )
@@ -127,4 +128,61 @@ func TestOnlyHalfMessagesInTheBucketKeepTheirRetentionAfterTieredStorageIsTurned
 	if body := string(m.givenUp(1)[0].Body); body != "1" {
 		t.Errorf("half message %s was given up, want 1", body)
 	}
+}
+
+// orphaned returns a service that has found no producer for its one half message, which is in the bucket.
+func orphaned(t *testing.T, change func(*setup)) (*producers, *Service) {
+	p := &producers{machine: newMachine(t)}
+	s := p.service(change, func(c *setup) { c.Checker = p })
+	p.half(1, "")
+	p.tier(1)
+	p.after(time.Minute, s)
+	return p, s
+}
+
+func TestATieredOrphanCountsAsUnaskedOnceAnIntervalUntilItsAgeLimit(t *testing.T) {
+	p, s := orphaned(t, func(c *setup) { c.MaxAge = 100 * time.Hour })
+	p.after(time.Minute, s)
+	p.after(time.Second, s)
+	if got, want := s.Stats(), (Stats{Unasked: 2, Open: 1}); got != want {
+		t.Errorf("the figures are %+v, want %+v", got, want)
+	}
+	p.after(100*time.Hour-2*time.Minute-time.Second, s)
+	if got, want := s.Stats(), (Stats{Unasked: 2, GivenUp: 1}); got != want {
+		t.Errorf("at the limit, the figures are %+v, want %+v", got, want)
+	}
+}
+
+func TestATieredOrphanIsGivenUpAfterItsLastCheck(t *testing.T) {
+	p, s := orphaned(t, func(c *setup) { c.MaxCheck = 1 })
+	p.online = true
+	p.wantAsked("while a producer is online", p.after(time.Minute, s), 0)
+	p.online = false
+	p.after(time.Hour, s)
+	if got := s.Stats().GivenUp; got != 1 {
+		t.Errorf("%d transactions are given up, want 1", got)
+	}
+}
+
+// announcingStore lets a test announce arrivals too.
+type announcingStore struct {
+	*store.Store
+	announce func(topic []byte, queueID int32, next, tagsCode int64)
+}
+
+func (a *announcingStore) OnArrival(f func(topic []byte, queueID int32, next, tagsCode int64)) {
+	a.announce = f
+	a.Store.OnArrival(f)
+}
+
+func TestNeitherAFetchNorAnotherTopicMakesAHalfMessageOlder(t *testing.T) {
+	m := newMachine(t)
+	a := &announcingStore{Store: m.store}
+	s := m.service(func(c *setup) { c.Store = a })
+	a.announce([]byte("T"), 0, 100, 0)
+	a.announce(halfTopic, 0, 100, arrivals.AnyTag)
+	m.after(time.Minute, s)
+	m.half(1, "")
+	m.wantAsked("before the timeout", m.after(5*time.Second, s))
+	m.wantAsked("after the timeout", m.after(2*time.Second, s), 0)
 }
