@@ -114,3 +114,23 @@ func TestResponseOutOfOrderHidesOnlyEqualSends(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSearchBeginsBehindTheSendsThatAreAcknowledgedInOrder(t *testing.T) {
+	sendOf := func(body string, repeated bool) *request {
+		return &request{kind: send, frame: remoting.AppendFrame(nil, sendTo(body, "", "x")), repeated: repeated}
+	}
+	var a acknowledged
+	fromWith := func(r *request) int64 { return a.unansweredFrom(&requests{first: r}) }
+	a.add(sendOf("A", true), 101)
+	a.add(sendOf("B", true), 300)
+	a.add(sendOf("C", false), 100)
+	a.add(sendOf("C", false), 40)
+	expect(t, "with another repeat", fromWith(sendOf("C", true)), 101)
+	expect(t, "with a repeat of A", fromWith(sendOf("A", true)), 102)
+	expect(t, "with a repeat of B", fromWith(sendOf("B", true)), 301)
+	expect(t, "with a first try of B", fromWith(sendOf("B", false)), 101)
+	a.truncate(300)
+	expect(t, "with a repeat of B after its loss", fromWith(sendOf("B", true)), 101)
+	a.truncate(50)
+	expect(t, "with a repeat of A after the loss of all", fromWith(sendOf("A", true)), 50)
+}

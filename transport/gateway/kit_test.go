@@ -88,7 +88,7 @@ func onSite(t *testing.T, cfg store.Config, test func(t *testing.T, s *site)) {
 func startGateway(t *testing.T, cfg Config) *Gateway {
 	if cfg.Listen == nil {
 		cfg.Address = "127.0.0.1:0"
-		cfg.Listen = func(string, string) (net.Listener, error) { return testkit.Listen(t), nil }
+		cfg.Listen = func(string, string) (net.Listener, error) { return listenOnLocalhost(t), nil }
 	}
 	if cfg.Dial == nil {
 		cfg.Dial = testkit.DialContext
@@ -106,6 +106,16 @@ func startGateway(t *testing.T, cfg Config) *Gateway {
 	})
 	time.Sleep(moment)
 	return g
+}
+
+// listenOnLocalhost opens a new port of 127.0.0.1. In a bubble, testkit.Listen goes on to other IP addresses when it
+// has used up the ports, but the gateway takes the host of its ports from its configuration.
+func listenOnLocalhost(t *testing.T) net.Listener {
+	l := testkit.Listen(t)
+	if !testkit.InBubble() {
+		return l
+	}
+	return testkit.Relisten(t, fmt.Sprintf("127.0.0.1:%d", addrPort(l.Addr()).Port()))
 }
 
 // newServer returns a node that only tells its view.

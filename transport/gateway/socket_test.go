@@ -53,3 +53,10 @@ func TestQuietSocketReportsErrors(t *testing.T) {
 		t.Errorf("after a reset: %v", err)
 	}
 }
+
+func TestQuietSocketReadsNothingIntoAnEmptyBuffer(t *testing.T) {
+	near, _ := quietPair(t)
+	if n, err := near.Read(nil); n != 0 || err != nil {
+		t.Errorf("%d, %v", n, err)
+	}
+}
