@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"os"
 	"slices"
 	"testing"
@@ -130,12 +131,28 @@ func TestTheFlagOfAnotherRecordIsNoFiller(t *testing.T) {
 	}
 }
 
+// needHoles skips a test if the file system reports no hole in a sparse file.
+func needHoles(t *testing.T) {
+	file, err := os.CreateTemp(t.TempDir(), "sparse")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if err := file.Truncate(1 << 20); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := platform.NextData(file, 0); !errors.Is(err, io.EOF) {
+		t.Skip("the file system reports no hole")
+	}
+}
+
 func TestAnInstalledFillerIsNotWritten(t *testing.T) {
+	needHoles(t)
 	leader, _ := closedLog(t)
 	follower := emptyLogLike(t, leader)
 	size := leader.cfg.SegmentSize
 	if !leader.log.IsHole(size/2, size) {
-		t.Skip("the file system reports no hole")
+		t.Fatal("the leader has written the filler")
 	}
 	for page := range slices.Chunk(content(t, leader), mappedfile.PageSize) {
 		if err := follower.WriteRaw(page); err != nil {
