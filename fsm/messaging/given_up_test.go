@@ -37,12 +37,13 @@ func (n *node) giveUpCommand(half *messaging.Send) []byte {
 	})
 }
 
-// giveUp returns the physical offset of the copy, once the key index has it.
+// giveUp returns the physical offset of the copy, once the key index and the consume queue have it.
 func (n *node) giveUp(half *messaging.Send) int64 {
 	n.t.Helper()
 	result, err := command.ResultOf(n.raft.ProposeWait(n.t.Context(), n.giveUpCommand(half)))
 	is(n.t, err, nil)
 	n.awaitIndex()
+	n.stored(record.CheckMaxTopic, 0, n.Span(record.CheckMaxTopic, 0).End-1)
 	return result.PhyOffset
 }
 
