@@ -28,9 +28,11 @@ type surface map[string]bool
 
 func (s surface) add(format string, args ...any) { s[fmt.Sprintf(format, args...)] = true }
 
-// excused matches what may be missing. clockAheadMillis is left out while it is 0. The column of sizes that 0.1 called
-// BODY is BODY SIZE since 0.2.
-var excused = regexp.MustCompile(`\.clockAheadMillis is |^store dump .*: column 10 is BODY$`)
+// excused matches what may be missing. Every release leaves out clockAheadMillis and a peer's lastContactMillis while
+// they are 0, so TestOpenAPIIsCurrent guards those fields. The column of sizes that 0.1 called BODY is BODY SIZE since
+// 0.2.
+var excused = regexp.MustCompile(`\.clockAheadMillis is |(peers --json: |\.peers)\[\]\.lastContactMillis is |` +
+	`^store dump .*: column 10 is BODY$`)
 
 // lostIn returns the facts that another surface lacks.
 func (s surface) lostIn(other surface) []string {
