@@ -21,7 +21,7 @@ import (
 // local time and call it UTC, so the limit must cover all time zones.
 const maxCallAge = 24 * time.Hour
 
-// ErrCatchingUp refuses a call that may be permitted by a change which this node has not applied yet.
+// ErrCatchingUp refuses a call that may be permitted or forbidden by a change which this node has not applied yet.
 var ErrCatchingUp = errors.New(phrase.AccessDenied + "this node has not caught up with its cluster and may not " +
 	"know the user or its permissions yet: retry in a moment or ask another node")
 
@@ -117,6 +117,9 @@ func (c *Calls) Begin(name string, credential *Credential) (*Call, error) {
 		q = s.Authenticate([]byte(credential.AccessKey), credential.signedWith)
 	}
 	if q.Refusal == "" {
+		if c.access.Enforces() && q.MayBeRevoked() {
+			return nil, ErrCatchingUp
+		}
 		call.signer = s.signed.Load()
 		return call, nil
 	}

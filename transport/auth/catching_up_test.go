@@ -59,3 +59,24 @@ func TestACopyIsNotRefusedForGoodWhileTheNodeCatchesUp(t *testing.T) {
 		}
 	}
 }
+
+// The tables of a restarted node can still have an administrator who was deleted after their snapshot.
+func TestANodeThatCatchesUpAdmitsNoCallOrVisitorByItsOldTables(t *testing.T) {
+	k := newKit(t, auth.Enforcing)
+	k.user("former", "Super")
+	pass, err := k.SignIn("former", secretOf("former"), home)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for caughtUp, want := range map[bool]error{false: auth.ErrCatchingUp, true: nil} {
+		k.cfg.CaughtUp = func() bool { return caughtUp }
+		_, call := k.calls().Begin("SendMessage", k.credential("former"))
+		_, signIn := k.SignIn("former", secretOf("former"), home)
+		_, visit := k.Visit(pass, home)
+		for name, err := range map[string]error{"call": call, "sign-in": signIn, "visit": visit} {
+			if !errors.Is(err, want) {
+				t.Errorf("caught up is %t, and the %s has the error %v", caughtUp, name, err)
+			}
+		}
+	}
+}

@@ -69,6 +69,9 @@ func (a *Access) Visit(pass string, from netip.Addr) (*Visitor, error) {
 
 // visitor returns a user if one of his secrets has a fingerprint.
 func (a *Access) visitor(q *Question, name, print string) (*Visitor, error) {
+	if q.catchingUp { // The tables may lack the user, or still have a user who is deleted.
+		return nil, ErrCatchingUp
+	}
 	version := a.cfg.Tables.UsersVersion()
 	u, ok := a.user([]byte(name))
 	if !ok || u.node {
@@ -85,9 +88,6 @@ func (a *Access) visitor(q *Question, name, print string) (*Visitor, error) {
 		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"user %s is disabled", name)
 	default:
 		return &Visitor{a, &Signer{user: u, version: version, secret: secrets[at], from: q.from}}, nil
-	}
-	if q.catchingUp {
-		return nil, ErrCatchingUp
 	}
 	a.Refuse(q, "console", true)
 	return nil, &Refusal{q.Refusal}

@@ -35,10 +35,14 @@ func (a *Access) newQuestion(from netip.Addr) Question {
 func (a *Access) CatchingUp() bool { return a != nil && a.cfg.CaughtUp != nil && !a.cfg.CaughtUp() }
 
 // MayBeOutdated reports whether the refusal of a request with an access key may be due to changes that this node had
-// not applied yet. It serves what its tables permit, but cannot know that anything is forbidden (Never-Guess).
+// not applied yet. Such a node cannot know that anything is forbidden (Never-Guess).
 func (q *Question) MayBeOutdated(accessKey string) bool {
 	return q.catchingUp && q.access.Enforces() && accessKey != "" && accessKey != NodeUser
 }
+
+// MayBeRevoked reports whether the user may have lost its key or its permissions by changes that this node had not
+// applied yet. A restart takes the tables back to the last snapshot, so those changes can be of any age.
+func (q *Question) MayBeRevoked() bool { return q.catchingUp && q.user != nil && !q.user.node }
 
 // User returns the name of the user, or "" if it is not known.
 func (q *Question) User() string {

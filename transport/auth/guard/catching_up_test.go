@@ -9,7 +9,8 @@ import (
 	"raftmq/transport/signature"
 )
 
-// TestWhileCatchingUp: no answer calls a user's keys wrong, and only the status is served.
+// TestWhileCatchingUp: no answer calls a user's keys wrong, and only the status and the end of a transaction are
+// served.
 func TestWhileCatchingUp(t *testing.T) {
 	const served, later, refused = 0, remoting.ResponseServiceNotAvailable, remoting.ResponseNoPermission
 	k := newKit(t, auth.Enforcing)
@@ -23,7 +24,8 @@ func TestWhileCatchingUp(t *testing.T) {
 			t.Errorf("%s of %q: %d %q, want %d", remoting.RequestCodeName(code), user, got, remark, want)
 		}
 	}
-	expect("app", remoting.RequestSendMessage, served)
+	expect("app", remoting.RequestSendMessage, later)
+	expect("app", remoting.RequestEndTransaction, served)
 	expect("app", remoting.RequestPullMessage, later)
 	expect("new", api.GetStatus.Code, later)
 	expect("", api.GetStatus.Code, refused)
@@ -55,5 +57,35 @@ func TestANodeThatCatchesUpDuringACheckDoesNotJudgeByItsOldTables(t *testing.T) 
 	}
 	if remark := k.check("app", full(remoting.RequestSendMessage)); remark != "" {
 		t.Errorf("the new user is refused: %s", remark)
+	}
+}
+
+// The tables of a restarted node can still have an administrator who was deleted after their snapshot.
+func TestANodeThatCatchesUpGrantsNothingByItsOldTables(t *testing.T) {
+	const served, later = 0, remoting.ResponseServiceNotAvailable
+	for _, c := range []struct {
+		mode       auth.Mode
+		code, want int32
+	}{
+		{auth.Enforcing, remoting.RequestAuthCreateUser, later},
+		{auth.Enforcing, remoting.RequestDeleteTopicInBroker, later},
+		{auth.Enforcing, remoting.RequestViewMessageByID, later},
+		{auth.Enforcing, api.GetStatus.Code, served},
+		{auth.Permissive, remoting.RequestAuthCreateUser, later},
+		{auth.Permissive, remoting.RequestViewMessageByID, served},
+		{auth.Disabled, remoting.RequestAuthCreateUser, later},
+	} {
+		k := newKit(t, c.mode)
+		k.user("former", "Super")
+		caughtUp := false
+		k.cfg.CaughtUp = func() bool { return caughtUp }
+		g, name := k.guard(home), remoting.RequestCodeName(c.code)
+		if got, remark := g.Check(k.as("former", full(c.code))); got != c.want {
+			t.Errorf("%s in the mode %v: %d %q, want %d", name, c.mode, got, remark, c.want)
+		}
+		caughtUp = true
+		if got, remark := g.Check(k.as("former", full(c.code))); got != served {
+			t.Errorf("%s in the mode %v after the catch-up: %d %q", name, c.mode, got, remark)
+		}
 	}
 }

@@ -92,7 +92,8 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 		return remoting.ResponseSuccess, ""
 	}
 	q, accessKey := &g.question, cmd.Get(signature.AccessKeyField)
-	if g.access.Enforces() || r.always {
+	enforced := g.access.Enforces() || r.always
+	if enforced {
 		time.Sleep(g.Delay(accessKey))
 	}
 	*q = g.Authenticate(accessKey, func(secret string) bool { return g.key(secret).Verify(cmd, &g.variant) })
@@ -108,9 +109,12 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 	}
 	switch {
 	case q.Refusal == "":
+		if enforced && q.MayBeRevoked() && !servedByOldTables(cmd.Code) {
+			return g.whileCatchingUp(cmd)
+		}
 	case !g.Surplus() && q.MayBeOutdated(string(accessKey)):
 		return g.whileCatchingUp(cmd)
-	case g.access.Refuse(q, cmd.Name(), g.access.Enforces() || r.always):
+	case g.access.Refuse(q, cmd.Name(), enforced):
 		g.refused(q, &r, cmd)
 		return remoting.ResponseNoPermission, q.Refusal
 	}
@@ -217,7 +221,14 @@ func (g *guard) identify(cmd *remoting.Command, q *auth.Question) {
 	cmd.Ext = append(cmd.Ext, remoting.Field{Key: auth.UserField, Value: g.identity})
 }
 
-// whileCatchingUp answers a request whose refusal may be outdated, so that its client tries another node. The
+// servedByOldTables reports whether a node that has not caught up serves a request which its tables permit. The status
+// says why the node does not catch up. A producer sends the end of a transaction only once, and a postponed commit
+// would share its limit with the commits whose signature nobody has verified.
+func servedByOldTables(code int32) bool {
+	return code == api.GetStatus.Code || code == remoting.RequestEndTransaction
+}
+
+// whileCatchingUp answers a request whose decision may be outdated, so that its client tries another node. The
 // administrator of the security folder gets the node's status, which says why it does not catch up.
 func (g *guard) whileCatchingUp(cmd *remoting.Command) (code int32, remark string) {
 	signedCode, _, bound := signature.Request(cmd)
