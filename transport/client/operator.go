@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
+	"raftmq/fsm/phrase"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -26,6 +28,11 @@ func (e *Refusal) Error() string { return e.Remark }
 // Is makes a node that finds no leader an ErrNoLeader.
 func (e *Refusal) Is(target error) bool {
 	return target == ErrNoLeader && e.Code == remoting.ResponseServiceNotAvailable
+}
+
+// usersNotKnownYet reports whether a node has refused a request because it has not caught up with the users.
+func (e *Refusal) usersNotKnownYet() bool {
+	return e.Code == remoting.ResponseServiceNotAvailable && strings.HasPrefix(e.Remark, phrase.AccessDenied)
 }
 
 // ErrUnknownRequest is wrapped by the error of an operator's request that a node of an earlier release gets.
@@ -88,7 +95,7 @@ func Call[Request, Response any](
 	return nil
 }
 
-// Operate is Call on the first of the nodes that can be reached.
+// Operate is Call on the first of the nodes that can be reached and can check the user.
 func Operate[Request, Response any](
 	ctx context.Context, addrs []string,
 	op *api.Operation[Request, Response], request Request, response *Response,
@@ -106,6 +113,10 @@ func Operate[Request, Response any](
 		err = Call(ctx, c.Invoke, op, request, response)
 		c.Close()
 		refusal, refused := errors.AsType[*Refusal](err)
+		if refused && refusal.usersNotKnownYet() {
+			errs = append(errs, err)
+			continue
+		}
 		if refused && refusal.Code == remoting.ResponseRequestCodeNotSupported {
 			err = fmt.Errorf("%s is not a RaftMQ node, or is an older one: %w %s", addr, ErrUnknownRequest, op.Name)
 		} else if refused || err == nil {
