@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
-	"raftmq/fsm/phrase"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -32,7 +30,8 @@ func (e *Refusal) Is(target error) bool {
 
 // usersNotKnownYet reports whether a node has refused a request because it has not caught up with the users.
 func (e *Refusal) usersNotKnownYet() bool {
-	return e.Code == remoting.ResponseServiceNotAvailable && strings.HasPrefix(e.Remark, phrase.AccessDenied)
+	cause, _ := CauseOf(e)
+	return e.Code == remoting.ResponseServiceNotAvailable && cause == remoting.CauseAccessDenied
 }
 
 // ErrUnknownRequest is wrapped by the error of an operator's request that a node of an earlier release gets.

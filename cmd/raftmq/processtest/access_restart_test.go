@@ -33,9 +33,7 @@ func TestARestartGivesADeletedAdministratorNoRights(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	ctx = client.With(ctx, client.Options{
-		Credentials: client.Credentials{AccessKey: former.AccessKey, SecretKey: former.SecretKey},
-	})
+	ctx = client.With(ctx, client.Options{Credentials: client.Credentials(former)})
 	awaitStatus := func() (status *api.NodeStatus) {
 		t.Helper()
 		testkit.Eventually(t, "n1 knows the administrator", func() bool {

@@ -222,8 +222,8 @@ func (g *guard) identify(cmd *remoting.Command, q *auth.Question) {
 }
 
 // servedByOldTables reports whether a node that has not caught up serves a request which its tables permit. The status
-// says why the node does not catch up. A producer sends the end of a transaction only once, and a postponed commit
-// would share its limit with the commits whose signature nobody has verified.
+// says why the node does not catch up. A producer sends the end of a transaction only once. A postponed commit could
+// be dropped, because requests with unverified signatures can fill the list of postponed commits.
 func servedByOldTables(code int32) bool {
 	return code == api.GetStatus.Code || code == remoting.RequestEndTransaction
 }
