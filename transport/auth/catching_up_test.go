@@ -80,3 +80,19 @@ func TestANodeThatCatchesUpAdmitsNoCallOrVisitorByItsOldTables(t *testing.T) {
 		}
 	}
 }
+
+func TestASignInAtANodeThatCatchesUpIsNoWrongSecret(t *testing.T) {
+	for _, mode := range []auth.Mode{auth.Disabled, auth.Permissive, auth.Enforcing} {
+		k := newKit(t, mode)
+		k.cfg.SignInDelay, k.cfg.CaughtUp = auth.SignInDelay, func() bool { return false }
+		k.user("anna", "")
+		for range 20 {
+			if _, err := k.SignIn("anna", secretOf("anna"), home); !errors.Is(err, auth.ErrCatchingUp) {
+				t.Fatalf("the sign-in in the mode %s has the error %v", mode, err)
+			}
+		}
+		if k.Delay([]byte("anna"), home) > 0 {
+			t.Errorf("in the mode %s, the right secret has counted as a wrong secret", mode)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -37,7 +38,9 @@ func (a *Access) HasUsers() bool { return a != nil && a.cfg.Key != nil }
 func (a *Access) SignIn(name, secret string, from netip.Addr) (pass string, err error) {
 	q := a.newQuestion(from)
 	if _, err := a.visitor(&q, name, fingerprint(secret)); err != nil {
-		a.noteWrongSecret(&q, []byte(name))
+		if !errors.Is(err, ErrCatchingUp) { // Such a node has not looked at the secret.
+			a.noteWrongSecret(&q, []byte(name))
+		}
 		return "", err
 	}
 	end := a.cfg.Now().Add(PassLife).Unix()
