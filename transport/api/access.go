@@ -41,6 +41,7 @@ type Rule struct {
 	Code                                       int32
 	For                                        Senders
 	Fresh, AlwaysChecked, CheckedAgain, Polled bool
+	WhileCatchingUp                            bool
 	// Needs returns an error if the body cannot be decoded.
 	Needs func(p Permissions, body []byte) error
 	// Audit returns the text for the audit log, and whether the request gets a line there.
@@ -57,15 +58,16 @@ func Rules() []Rule { return slices.Clone(rules) }
 
 func (op *Operation[Request, Response]) rule() Rule {
 	return Rule{
-		Code:          op.Code,
-		For:           op.For,
-		Fresh:         op.Fresh || op.Changes,
-		AlwaysChecked: op.AlwaysChecked,
-		CheckedAgain:  op.CheckedAgain,
-		Polled:        op.Polled,
-		Needs:         op.needs,
-		Audit:         op.audit,
-		AuditedName:   op.auditedName,
+		Code:            op.Code,
+		For:             op.For,
+		Fresh:           op.Fresh || op.Changes,
+		AlwaysChecked:   op.AlwaysChecked,
+		CheckedAgain:    op.CheckedAgain,
+		Polled:          op.Polled,
+		WhileCatchingUp: op.WhileCatchingUp,
+		Needs:           op.needs,
+		Audit:           op.audit,
+		AuditedName:     op.auditedName,
 	}
 }
 

@@ -2,10 +2,11 @@ package api
 
 // GetGuest returns what a move between RocketMQ and this cluster must know of a node besides its status.
 var GetGuest = declare(Operation[Empty, Guest]{
-	Code:     9230,
-	Name:     "GUEST",
-	ServedBy: AskedNode,
-	For:      Administrators,
+	Code:            9230,
+	Name:            "GUEST",
+	ServedBy:        AskedNode,
+	For:             Administrators,
+	WhileCatchingUp: true,
 })
 
 // Guest is the response to GetGuest.

@@ -48,11 +48,12 @@ var Leave = declare(Operation[Empty, Empty]{
 
 // TakeSnapshot takes a Raft snapshot.
 var TakeSnapshot = declare(Operation[Empty, SnapshotAnswer]{
-	Code:     9005,
-	Name:     "SNAPSHOT",
-	ServedBy: AskedNode,
-	For:      Administrators,
-	Changes:  true,
+	Code:            9005,
+	Name:            "SNAPSHOT",
+	ServedBy:        AskedNode,
+	For:             Administrators,
+	WhileCatchingUp: true,
+	Changes:         true,
 })
 
 // Mark appends a mark to the log, at which replicas can be compared.
@@ -85,12 +86,13 @@ var Upgrade = declare(Operation[UpgradeRequest, UpgradeAnswer]{
 // Drain makes a node ready to be stopped. The node transfers leadership, and forwards the writes of clients that do not
 // know the new leader yet.
 var Drain = declare(Operation[DrainRequest, DrainStatus]{
-	Code:     9031,
-	Name:     "DRAIN",
-	ServedBy: AskedNode,
-	For:      Administrators,
-	Changes:  true,
-	Polled:   true,
+	Code:            9031,
+	Name:            "DRAIN",
+	ServedBy:        AskedNode,
+	For:             Administrators,
+	WhileCatchingUp: true,
+	Changes:         true,
+	Polled:          true,
 })
 
 // StartBackup takes a snapshot from which a backup can be copied.
@@ -113,11 +115,12 @@ var GetBackupState = declare(Operation[BackupState, Raw]{
 
 // GetDiagnostics returns what belongs in a bug report about a node.
 var GetDiagnostics = declare(Operation[DiagnosticsRequest, DiagnosticsAnswer]{
-	Code:     9060,
-	Name:     "DIAGNOSTICS",
-	ServedBy: AskedNode,
-	For:      Administrators,
-	Fresh:    true,
+	Code:            9060,
+	Name:            "DIAGNOSTICS",
+	ServedBy:        AskedNode,
+	For:             Administrators,
+	WhileCatchingUp: true,
+	Fresh:           true,
 })
 
 // Advertise changes the external address of a node until its process ends.

@@ -38,6 +38,9 @@ type Operation[Request, Response any] struct {
 	// CheckedAgain also checks the user of a request that a node has forwarded, in a cluster of several broker groups.
 	// That node's copy of the users may be outdated.
 	CheckedAgain bool
+	// WhileCatchingUp lets a node that has not caught up serve the request by the users that it has so far. Those may
+	// include a deleted user, so the request must not reveal messages or keys, and a restart must undo its effect.
+	WhileCatchingUp bool
 
 	// Changes says that the operation changes something, so that each request gets a line in the audit log.
 	Changes bool

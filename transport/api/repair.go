@@ -23,11 +23,12 @@ var Rejoin = declare(Operation[RejoinRequest, Empty]{
 
 // Scrub makes a node start to verify all its data. NodeStatus has the progress.
 var Scrub = declare(Operation[Empty, ScrubAnswer]{
-	Code:     9023,
-	Name:     "SCRUB",
-	ServedBy: AskedNode,
-	For:      Administrators,
-	Changes:  true,
+	Code:            9023,
+	Name:            "SCRUB",
+	ServedBy:        AskedNode,
+	For:             Administrators,
+	WhileCatchingUp: true,
+	Changes:         true,
 })
 
 // GetProgress returns a node's running sums of what it has applied. The leader asks every member once per second.

@@ -8,13 +8,14 @@ import (
 
 // GetSecurity returns the state of a node's security folder.
 var GetSecurity = declare(Operation[Empty, SecurityState]{
-	Code:          9070,
-	Name:          "SECURITY_STATE",
-	ServedBy:      AskedNode,
-	For:           Administrators,
-	Fresh:         true,
-	AlwaysChecked: true,
-	CheckedAgain:  true,
+	Code:            9070,
+	Name:            "SECURITY_STATE",
+	ServedBy:        AskedNode,
+	For:             Administrators,
+	WhileCatchingUp: true,
+	Fresh:           true,
+	AlwaysChecked:   true,
+	CheckedAgain:    true,
 })
 
 // ChangeSecurity changes keys or modes in a node's security folder. It may be repeated.

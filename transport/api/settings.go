@@ -3,10 +3,11 @@ package api
 // GetSettings returns the settings of a node, and what a change would delete. It changes nothing: UPDATE_BROKER_CONFIG
 // does.
 var GetSettings = declare(Operation[SettingsRequest, SettingsAnswer]{
-	Code:     9120,
-	Name:     "SETTINGS",
-	ServedBy: AskedNode,
-	For:      ClusterReaders,
+	Code:            9120,
+	Name:            "SETTINGS",
+	ServedBy:        AskedNode,
+	For:             ClusterReaders,
+	WhileCatchingUp: true,
 })
 
 // SettingsRequest is the body of GetSettings.

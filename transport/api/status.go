@@ -5,10 +5,11 @@ import "time"
 // GetStatus returns the identity and the status of a node. With the ext field "checksumTo", the node also computes the
 // checksum of its log bytes up to that offset.
 var GetStatus = declare(Operation[Empty, NodeStatus]{
-	Code:     9001,
-	Name:     "NODE_STATUS",
-	ServedBy: AskedNode,
-	For:      ClusterReaders,
+	Code:            9001,
+	Name:            "NODE_STATUS",
+	ServedBy:        AskedNode,
+	For:             ClusterReaders,
+	WhileCatchingUp: true,
 })
 
 // Values of NodeStatus.Mode.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
@@ -94,7 +95,14 @@ func Call[Request, Response any](
 	return nil
 }
 
-// Operate is Call on the first of the nodes that can be reached and can check the user.
+const (
+	// catchUpPatience is how long Operate waits for a restarted node to learn the users.
+	catchUpPatience = 15 * time.Second
+	catchUpPause    = 200 * time.Millisecond
+)
+
+// Operate is Call on the first of the nodes that can be reached and can check the user. If no node can check the user
+// yet, Operate waits for that, unless the operation is meant for a node that has not caught up.
 func Operate[Request, Response any](
 	ctx context.Context, addrs []string,
 	op *api.Operation[Request, Response], request Request, response *Response,
@@ -102,6 +110,26 @@ func Operate[Request, Response any](
 	if len(addrs) == 0 {
 		return errors.New("none of the nodes can be reached")
 	}
+	deadline := time.Now().Add(catchUpPatience)
+	for {
+		tooEarly, err := operateOnce(ctx, addrs, op, request, response)
+		if !tooEarly || op.WhileCatchingUp || time.Now().After(deadline) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(catchUpPause):
+		}
+	}
+}
+
+// operateOnce tries each node once. tooEarly says that no node has carried the request out, and that a node could not
+// check the user yet.
+func operateOnce[Request, Response any](
+	ctx context.Context, addrs []string,
+	op *api.Operation[Request, Response], request Request, response *Response,
+) (tooEarly bool, err error) {
 	var errs []error
 	for _, addr := range addrs {
 		c, err := Dial(ctx, addr)
@@ -113,15 +141,16 @@ func Operate[Request, Response any](
 		c.Close()
 		refusal, refused := errors.AsType[*Refusal](err)
 		if refused && refusal.usersNotKnownYet() {
-			errs = append(errs, err)
+			errs, tooEarly = append(errs, err), true
 			continue
 		}
 		if refused && refusal.Code == remoting.ResponseRequestCodeNotSupported {
 			err = fmt.Errorf("%s is not a RaftMQ node, or is an older one: %w %s", addr, ErrUnknownRequest, op.Name)
 		} else if refused || err == nil {
-			return err
+			return false, err
 		}
-		return fmt.Errorf("%s: %w", addr, err) // It may have been executed: another node would execute it again.
+		// The request may have been executed, so another node would execute it again.
+		return false, fmt.Errorf("%s: %w", addr, err)
 	}
-	return errors.Join(errs...)
+	return tooEarly, errors.Join(errs...)
 }

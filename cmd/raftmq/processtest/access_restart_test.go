@@ -14,7 +14,8 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// A restart takes the users back to the last snapshot. A node that is started alone cannot apply the later deletion.
+// A restart takes the users back to the last snapshot. A node that is started alone cannot apply the later deletion,
+// but its operator must still be able to examine it and to restart it.
 func TestARestartGivesADeletedAdministratorNoRights(t *testing.T) {
 	t.Parallel()
 	c, dir := startSecured(t, "--raft-snapshot-bytes", "1MiB", "--raft-trailing-bytes", "1MiB")
@@ -77,6 +78,12 @@ func TestARestartGivesADeletedAdministratorNoRights(t *testing.T) {
 	testkit.Eventually(t, "n1 says that it cannot decide yet", func() bool {
 		return lookupGets(remoting.ResponseServiceNotAvailable)
 	})
+	bundle := administer("", "debug", "bundle", "--cpu-profile", "0", "-o", filepath.Join(t.TempDir(), "bundle.tar.gz"))
+	if strings.Contains(bundle, "has not caught up") {
+		t.Errorf("the bundle lacks the files of n1:\n%s", bundle)
+	}
+	administer("", "node", "drain", "--force", "--detach")
+	administer("", "node", "drain", "--cancel")
 	c.start(1)
 	testkit.Eventually(t, "n1 refuses the deleted administrator", func() bool {
 		return lookupGets(remoting.ResponseNoPermission)

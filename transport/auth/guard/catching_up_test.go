@@ -9,8 +9,8 @@ import (
 	"raftmq/transport/signature"
 )
 
-// TestWhileCatchingUp: no answer calls a user's keys wrong, and only the status and the end of a transaction are
-// served.
+// TestWhileCatchingUp: no answer calls a user's keys wrong, and a user can only get the status and end a
+// transaction.
 func TestWhileCatchingUp(t *testing.T) {
 	const served, later, refused = 0, remoting.ResponseServiceNotAvailable, remoting.ResponseNoPermission
 	k := newKit(t, auth.Enforcing)
@@ -71,6 +71,15 @@ func TestANodeThatCatchesUpGrantsNothingByItsOldTables(t *testing.T) {
 		{auth.Enforcing, remoting.RequestDeleteTopicInBroker, later},
 		{auth.Enforcing, remoting.RequestViewMessageByID, later},
 		{auth.Enforcing, api.GetStatus.Code, served},
+		{auth.Enforcing, api.Drain.Code, served},
+		{auth.Enforcing, api.GetDiagnostics.Code, served},
+		{auth.Enforcing, api.GetChecksum.Code, later}, // The checksum of a single byte reveals that byte.
+		{auth.Enforcing, api.GetBackupState.Code, later},
+		{auth.Enforcing, api.Leave.Code, later},
+		{auth.Enforcing, api.Rejoin.Code, later},
+		{auth.Enforcing, api.Advertise.Code, later},
+		{auth.Disabled, api.GetSecurity.Code, served},
+		{auth.Disabled, api.ChangeSecurity.Code, later},
 		{auth.Permissive, remoting.RequestAuthCreateUser, later},
 		{auth.Permissive, remoting.RequestViewMessageByID, served},
 		{auth.Disabled, remoting.RequestAuthCreateUser, later},

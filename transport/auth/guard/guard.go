@@ -16,7 +16,6 @@ import (
 
 	"raftmq/fsm/phrase"
 	"raftmq/transport"
-	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
@@ -109,7 +108,7 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 	}
 	switch {
 	case q.Refusal == "":
-		if enforced && q.MayBeRevoked() && !servedByOldTables(cmd.Code) {
+		if enforced && q.MayBeRevoked() && !servedByOldTables(&r, cmd) {
 			return g.whileCatchingUp(cmd)
 		}
 	case !g.Surplus() && q.MayBeOutdated(string(accessKey)):
@@ -219,31 +218,6 @@ func (g *guard) identify(cmd *remoting.Command, q *auth.Question) {
 		g.user, g.identity = q.User(), q.Identity()
 	}
 	cmd.Ext = append(cmd.Ext, remoting.Field{Key: auth.UserField, Value: g.identity})
-}
-
-// servedByOldTables reports whether a node that has not caught up serves a request which its tables permit. The status
-// says why the node does not catch up. A producer sends the end of a transaction only once. A postponed commit could
-// be dropped, because requests with unverified signatures can fill the list of postponed commits.
-func servedByOldTables(code int32) bool {
-	return code == api.GetStatus.Code || code == remoting.RequestEndTransaction
-}
-
-// whileCatchingUp answers a request whose decision may be outdated, so that its client tries another node. The
-// administrator of the security folder gets the node's status, which says why it does not catch up.
-func (g *guard) whileCatchingUp(cmd *remoting.Command) (code int32, remark string) {
-	signedCode, _, bound := signature.Request(cmd)
-	switch {
-	case cmd.Code == api.GetStatus.Code && bound && signedCode == cmd.Code:
-		secret, ok := g.access.FirstSecret(cmd.GetString(signature.AccessKeyField))
-		if ok && g.key(secret).Verify(cmd, new(signature.Variant)) {
-			return remoting.ResponseSuccess, ""
-		}
-	case cmd.Code == remoting.RequestGetRouteInfoByTopic && cmd.Get(signature.RequestField) == nil:
-		g.conn.Abort() // a stock client stays with a name server until the connection ends
-	case g.postpone != nil:
-		g.postpone(cmd, laterCheck(g.access, g.from))
-	}
-	return remoting.ResponseServiceNotAvailable, auth.ErrCatchingUp.Error()
 }
 
 // headerSize is about how many bytes a request's header takes.
