@@ -2,8 +2,11 @@ package api
 
 import "time"
 
-// GetStatus returns the identity and the status of a node. With the ext field "checksumTo", the node also computes the
-// checksum of its log bytes up to that offset.
+// ChecksumToField is an ext field of GetStatus, with which the node also computes the checksum of its log bytes up to
+// an offset. The checksums for two adjacent offsets reveal a byte of the log, so only administrators may set it.
+const ChecksumToField = "checksumTo"
+
+// GetStatus returns the identity and the status of a node.
 var GetStatus = declare(Operation[Empty, NodeStatus]{
 	Code:            9001,
 	Name:            "NODE_STATUS",

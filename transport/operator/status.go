@@ -25,7 +25,7 @@ func (o *Service) answerStatus(r transport.Responder, cmd *remoting.Command) {
 	if r.External {
 		o.showExternal(&status)
 	}
-	if to := cmd.GetString("checksumTo"); to != "" {
+	if to := cmd.GetString(api.ChecksumToField); to != "" {
 		end, err := strconv.ParseInt(to, 10, 64)
 		if err == nil {
 			var sum uint32

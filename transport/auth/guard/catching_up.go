@@ -19,7 +19,7 @@ func servedByOldTables(r *rule, cmd *remoting.Command) bool {
 func (g *guard) whileCatchingUp(cmd *remoting.Command) (code int32, remark string) {
 	signedCode, _, bound := signature.Request(cmd)
 	switch {
-	case cmd.Code == api.GetStatus.Code && bound && signedCode == cmd.Code:
+	case cmd.Code == api.GetStatus.Code && bound && signedCode == cmd.Code && !asksForChecksum(cmd):
 		secret, ok := g.access.FirstSecret(cmd.GetString(signature.AccessKeyField))
 		if ok && g.key(secret).Verify(cmd, new(signature.Variant)) {
 			return remoting.ResponseSuccess, ""

@@ -98,3 +98,32 @@ func TestANodeThatCatchesUpGrantsNothingByItsOldTables(t *testing.T) {
 		}
 	}
 }
+
+// The checksums of the log up to two adjacent offsets reveal a byte of a message.
+func TestOnlyAKnownAdministratorGetsAChecksumWithTheStatus(t *testing.T) {
+	const served, later, refused = 0, remoting.ResponseServiceNotAvailable, remoting.ResponseNoPermission
+	k := newKit(t, auth.Enforcing)
+	k.cfg.FirstAdministrator = func() (string, string) { return "first", secretOf("first") }
+	k.user("anna", "Super")
+	k.user("monitor", "", allow("Cluster:*", "Get"))
+	for _, c := range []struct {
+		user     string
+		caughtUp bool
+		want     int32
+	}{
+		{"anna", true, served},
+		{"monitor", true, refused},
+		{"anna", false, later},
+		{"monitor", false, later},
+		{"first", false, later},
+	} {
+		k.cfg.CaughtUp = func() bool { return c.caughtUp }
+		if got, remark := k.guard(home).Check(k.as(c.user, request(api.GetStatus.Code))); got != served {
+			t.Errorf("%+v: the status alone gets %d %q", c, got, remark)
+		}
+		checksum := k.as(c.user, request(api.GetStatus.Code, api.ChecksumToField, "100"))
+		if got, remark := k.guard(home).Check(checksum); got != c.want {
+			t.Errorf("%+v: the status with a checksum gets %d %q", c, got, remark)
+		}
+	}
+}

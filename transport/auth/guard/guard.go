@@ -80,7 +80,7 @@ func open(a *auth.Access, conn auth.Connection, from netip.Addr) *guard {
 
 // Check implements transport.Guard.
 func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
-	r, known := rules[cmd.Code]
+	r, known := ruleOf(cmd)
 	g.change = nil
 	if g.access.Mode() == auth.Disabled && !r.always {
 		return remoting.ResponseSuccess, ""
@@ -249,7 +249,7 @@ func exceededLimit(cmd *remoting.Command) string {
 // Forward returns a request as the node may send it for a user of the console, or a Refusal. cmd is not changed.
 func Forward(v *auth.Visitor, cmd *remoting.Command) (*remoting.Command, error) {
 	q := v.Question()
-	if r, known := rules[cmd.Code]; !known {
+	if r, known := ruleOf(cmd); !known {
 		q.Refusal = noRule(cmd)
 	} else if q.Refusal == "" {
 		r.ask(&q, cmd)

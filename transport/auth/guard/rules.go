@@ -35,6 +35,20 @@ type rule struct {
 	operation *api.Rule
 }
 
+// ruleOf returns the rule of a request, and whether the request has a rule.
+func ruleOf(cmd *remoting.Command) (rule, bool) {
+	if asksForChecksum(cmd) {
+		return rule{ask: administrator}, true
+	}
+	r, known := rules[cmd.Code]
+	return r, known
+}
+
+// asksForChecksum reports whether a request for the status also asks about the bytes of the log.
+func asksForChecksum(cmd *remoting.Command) bool {
+	return cmd.Code == api.GetStatus.Code && len(cmd.Get(api.ChecksumToField)) > 0
+}
+
 // WithoutRule lists the codes that Enforcing refuses to everybody because nobody has decided what they need.
 func WithoutRule(codes []int32) (names []string) {
 	for _, code := range codes {
