@@ -96,10 +96,22 @@ func Call[Request, Response any](
 }
 
 const (
-	// catchUpPatience is how long Operate waits for a restarted node to learn the users.
+	// catchUpPatience is how long a command waits for a restarted node to learn the users.
 	catchUpPatience = 15 * time.Second
 	catchUpPause    = 200 * time.Millisecond
 )
+
+// RepeatWhileCatchingUp repeats an attempt for as long as it reports that a node has yet to catch up. It gives up after
+// catchUpPatience, or when ctx ends.
+func RepeatWhileCatchingUp(ctx context.Context, attempt func() (tooEarly bool)) {
+	for deadline := time.Now().Add(catchUpPatience); attempt() && time.Now().Before(deadline); {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(catchUpPause):
+		}
+	}
+}
 
 // Operate is Call on the first of the nodes that can be reached and can check the user. If no node can check the user
 // yet, Operate waits for that, unless the operation is meant for a node that has not caught up.
@@ -110,18 +122,12 @@ func Operate[Request, Response any](
 	if len(addrs) == 0 {
 		return errors.New("none of the nodes can be reached")
 	}
-	deadline := time.Now().Add(catchUpPatience)
-	for {
-		tooEarly, err := operateOnce(ctx, addrs, op, request, response)
-		if !tooEarly || op.WhileCatchingUp || time.Now().After(deadline) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(catchUpPause):
-		}
-	}
+	var err error
+	RepeatWhileCatchingUp(ctx, func() (tooEarly bool) {
+		tooEarly, err = operateOnce(ctx, addrs, op, request, response)
+		return tooEarly && !op.WhileCatchingUp
+	})
+	return err
 }
 
 // operateOnce tries each node once. tooEarly says that no node has carried the request out, and that a node could not

@@ -28,6 +28,8 @@ type securedNodes struct {
 	states []api.SecurityState
 	// silent says which members have not answered; nil if all have.
 	silent error
+	// catchingUp says which members have not caught up since their start, and so refuse a change; nil if none.
+	catchingUp error
 }
 
 func askSecured(ctx context.Context, addrs []string) (*securedNodes, error) {
@@ -45,18 +47,31 @@ func askSecured(ctx context.Context, addrs []string) (*securedNodes, error) {
 			s.silent = errors.Join(s.silent, fmt.Errorf("%s: %w", n.Status.NodeID, err))
 		} else {
 			s.addrs, s.states = append(s.addrs, n.Address), append(s.states, state)
+			if !n.Status.CaughtUp {
+				s.catchingUp = errors.Join(s.catchingUp, fmt.Errorf("%s has not caught up with its cluster since its "+
+					"start, so it cannot check the user", n.Status.NodeID))
+			}
 		}
 	}
 	return s, nil
 }
 
-// askAllSecured is askSecured for a change, which needs every member: one that misses it could be locked out.
+// askAllSecured is askSecured for a change, which needs every member: one that misses it could be locked out. It waits
+// for members that are catching up.
 func askAllSecured(ctx context.Context, addrs []string) (*securedNodes, error) {
-	s, err := askSecured(ctx, addrs)
-	if err == nil && s.silent != nil {
-		err = fmt.Errorf("nothing was changed, since every member must take part:\n%w", s.silent)
+	var s *securedNodes
+	var err error
+	client.RepeatWhileCatchingUp(ctx, func() bool {
+		s, err = askSecured(ctx, addrs)
+		return err == nil && s.silent == nil && s.catchingUp != nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	return s, err
+	if missing := errors.Join(s.silent, s.catchingUp); missing != nil {
+		return nil, fmt.Errorf("nothing was changed, since every member must take part:\n%w", missing)
+	}
+	return s, nil
 }
 
 // change makes a change on one node after the other.
