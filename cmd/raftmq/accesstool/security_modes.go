@@ -47,10 +47,10 @@ func askSecured(ctx context.Context, addrs []string) (*securedNodes, error) {
 			s.silent = errors.Join(s.silent, fmt.Errorf("%s: %w", n.Status.NodeID, err))
 		} else {
 			s.addrs, s.states = append(s.addrs, n.Address), append(s.states, state)
-			if !n.Status.CaughtUp {
-				s.catchingUp = errors.Join(s.catchingUp, fmt.Errorf("%s has not caught up with its cluster since its "+
-					"start, so it cannot check the user", n.Status.NodeID))
-			}
+		}
+		if n.Status != nil && !n.Status.CaughtUp {
+			s.catchingUp = errors.Join(s.catchingUp, fmt.Errorf("%s has not caught up with its cluster since its "+
+				"start, so it cannot check the user", n.Status.NodeID))
 		}
 	}
 	return s, nil
@@ -63,7 +63,7 @@ func askAllSecured(ctx context.Context, addrs []string) (*securedNodes, error) {
 	var err error
 	client.RepeatWhileCatchingUp(ctx, func() bool {
 		s, err = askSecured(ctx, addrs)
-		return err == nil && s.silent == nil && s.catchingUp != nil
+		return err == nil && s.catchingUp != nil
 	})
 	if err != nil {
 		return nil, err
@@ -161,6 +161,11 @@ TLS or token, such as those of health probes and Prometheus.`,
 			return err
 		}); err != nil {
 			return fmt.Errorf("nothing was changed; --quiet-for 0 enforces the mode anyway:\n%w", err)
+		}
+		if said { // A node may have restarted during the wait.
+			if s, err = askAllSecured(ctx, addrs); err != nil {
+				return err
+			}
 		}
 		if err := s.change(ctx, api.SecurityChange{Modes: modes}); err != nil {
 			return err
