@@ -68,7 +68,8 @@ func TestAChangeOfModesWaitsUntilEveryNodeHasCaughtUp(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var changes atomic.Int32
 			onChange := func() {
-				if changes.Add(1); second.behind() {
+				changes.Add(1)
+				if second.behind() {
 					t.Error("a node is changed before n2 has caught up")
 				}
 			}
