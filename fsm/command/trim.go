@@ -6,6 +6,10 @@ const LevelLosses Level = 5
 // LevelNoOrphanedLosses is the level from which on a deleted consumer group gets no row among the losses.
 const LevelNoOrphanedLosses Level = 8
 
+// LevelSparingDeletion is the level of the first release whose forced deletion spares the newest messages and copies
+// open transactions. It adds nothing to the stored formats.
+const LevelSparingDeletion Level = 8
+
 // LogTrim moves the commit log's minimum to a segment boundary on every node alike: messages below
 // it can no longer be read, and each node removes the files later. It is rejected when the offset
 // is not a segment boundary, or is in the last segment; one at or below the minimum changes

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
 	"raftmq/transport/api"
 )
 
@@ -56,16 +58,40 @@ func (s diskSizes) withRaftDisk(total int64) diskSizes {
 // voter's does.
 func (r *Replica) leaveFullDisk(ctx context.Context) {
 	isFull := func() bool { return !r.store.Flags().Writeable() }
-	whileUnfit(ctx, isFull, func() {
-		anyVoter := func(*api.NodeStatus) bool { return true }
-		r.transferTo(ctx, anyVoter, "transferring leadership to a node with free disk space", "flags", r.store.Flags())
-	})
+	whileUnfit(ctx, isFull, func() { r.transferToFreeDisk(ctx) })
 }
 
-// followerHasSpace reports whether another voter has enough disk space to keep all messages until they expire.
+// transferToFreeDisk takes a voter of an earlier release last, because such a leader deletes more from a nearly full
+// disk. That voter also needs space for all messages, unless this node's store has a fault that no deletion would end.
+func (r *Replica) transferToFreeDisk(ctx context.Context) {
+	const message = "transferring leadership to a node with free disk space"
+	flags := r.store.Flags()
+	spares := func(s *api.NodeStatus) bool { return command.Level(s.Level) >= command.LevelSparingDeletion }
+	if r.transferTo(ctx, spares, message, "flags", flags) {
+		return
+	}
+	hasFault := !(flags &^ store.FlagDiskFull).Writeable()
+	var passedOver []string
+	isSafe := func(s *api.NodeStatus) bool {
+		if spares(s) || hasFault || r.hasSpace(s) {
+			return true
+		}
+		passedOver = append(passedOver, s.NodeID)
+		return false
+	}
+	if !r.transferTo(ctx, isSafe, message, "flags", flags) && len(passedOver) > 0 {
+		r.logger.Warn("keeping leadership although the disk is full, because nodes of an earlier release would delete "+
+			"more messages from their nearly full disks; free disk space, or upgrade those nodes", "nodes", passedOver)
+	}
+}
+
+// followerHasSpace reports whether hasSpace holds for another voter.
 func (r *Replica) followerHasSpace(ctx context.Context) bool {
+	return r.calls.findFollower(ctx, r.hasSpace) != ""
+}
+
+// hasSpace reports whether a node has enough disk space to keep all messages until they expire.
+func (r *Replica) hasSpace(s *api.NodeStatus) bool {
 	limit := float64(r.running().DiskSpaceCleanForciblyRatio) / 100
-	return r.calls.findFollower(ctx, func(s *api.NodeStatus) bool {
-		return s.RunningFlags == "" && s.DiskRatio >= 0 && s.DiskRatio <= limit
-	}) != ""
+	return s.RunningFlags == "" && s.DiskRatio >= 0 && s.DiskRatio <= limit
 }

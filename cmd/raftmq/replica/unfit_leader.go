@@ -31,17 +31,20 @@ func whileUnfit(ctx context.Context, isUnfit func() bool, leave func()) {
 }
 
 // transferTo transfers leadership to a wanted voter, if there is one, and logs a message. The voter's store must accept
-// messages, or that voter would pass the leadership back.
-func (r *Replica) transferTo(ctx context.Context, wanted func(*api.NodeStatus) bool, message string, facts ...any) {
+// messages, or that voter would pass the leadership back. It reports whether the transfer has succeeded.
+func (r *Replica) transferTo(
+	ctx context.Context, wanted func(*api.NodeStatus) bool, message string, facts ...any,
+) bool {
 	to := r.calls.findFollower(ctx, func(s *api.NodeStatus) bool {
 		return s.RunningFlags == "" && wanted(s) && r.raft.CanTakeOver(s.NodeID) == nil
 	})
 	if to == "" {
-		return
+		return false
 	}
 	r.logger.Warn(message, append([]any{"to", to}, facts...)...)
 	err := r.raft.TransferLeadershipTo(to)
 	if err != nil && ctx.Err() == nil {
 		r.logger.Warn("could not transfer leadership", "to", to, "error", err)
 	}
+	return err == nil
 }
