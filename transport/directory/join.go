@@ -155,13 +155,18 @@ func (e *Exchange) Join(ctx context.Context, terms Terms, millis int64, commit c
 			return err
 		}
 	}
-	if err := e.copyAll(ctx, e.cfg.Home, commit); err != nil {
+	if err := e.CopyHome(ctx, commit); err != nil {
 		return err
 	}
 	for _, name := range e.others() {
 		_ = e.copyAll(ctx, name, commit) // Run retries a group that is down.
 	}
 	return commit(ctx, command.ListingCopy{BrokerGroup: e.cfg.Home, Home: true, Joined: true})
+}
+
+// CopyHome brings the copy of the home group's listing up to date. It is for a leader that does not call Run yet.
+func (e *Exchange) CopyHome(ctx context.Context, commit command.Commit) error {
+	return e.copyAll(ctx, e.cfg.Home, commit)
 }
 
 // copyAll copies a listing until nothing differs, or for as many answers as the largest one takes.

@@ -20,7 +20,11 @@ func (r *Replica) prepareToLead(apply func([]byte) error) error {
 		return err
 	}
 	leader := rollback.Leader{First: !isNew && !r.peers.CaughtUp(), BacksUp: r.cfg.Bucket != ""}
-	return r.messaging.Rollback.Prepare(r.ctx, leader, commitBy(apply))
+	if err := r.messaging.Rollback.Prepare(r.ctx, leader, commitBy(apply)); err != nil {
+		return err
+	}
+	r.copyUsersAfterOutage(commitBy(apply))
+	return nil
 }
 
 // commitBy returns the Commit of a leader that does not accept writes yet.
