@@ -9,10 +9,19 @@ import (
 )
 
 // A leader of 0.5 deletes its whole log from a nearly full disk. So a new leader whose disk is full does not hand over
-// to such a node, unless that node has space for all messages.
-func TestFullLeaderHandsOverToTheFifthReleaseOnlyIfThatHasSpace(t *testing.T) {
+// to such a node, unless that node has space for all messages, or early deletion is turned off.
+func TestFullLeaderHandsOverToTheFifthReleaseOnlyIfThatDeletesNothing(t *testing.T) {
 	nightly(t)
 	t.Parallel()
+	for _, remedy := range []string{"space", "setting"} {
+		t.Run(remedy, func(t *testing.T) {
+			t.Parallel()
+			fillLeaderBesideTheFifthRelease(t, remedy)
+		})
+	}
+}
+
+func fillLeaderBesideTheFifthRelease(t *testing.T, remedy string) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -49,7 +58,12 @@ func TestFullLeaderHandsOverToTheFifthReleaseOnlyIfThatHasSpace(t *testing.T) {
 		t.Fatalf("%s leads with release 0.5 and a nearly full disk", leader.ID)
 	}
 
-	must(freeDisk(earlier[1]))
-	eventually(t, time.Minute, "the node with space leads", func() bool { return leaderOf(t, c) == earlier[1] })
+	if remedy == "space" {
+		must(freeDisk(earlier[1]))
+		eventually(t, time.Minute, "the node with space leads", func() bool { return leaderOf(t, c) == earlier[1] })
+	} else {
+		tool.says(true, "", "config set clean-file-forcibly-enable false", "")
+		eventually(t, time.Minute, "another node leads", func() bool { return leaderOf(t, c) != upgraded })
+	}
 	check(t)
 }

@@ -62,7 +62,8 @@ func (r *Replica) leaveFullDisk(ctx context.Context) {
 }
 
 // transferToFreeDisk takes a voter of an earlier release last, because such a leader deletes more from a nearly full
-// disk. That voter also needs space for all messages, unless this node's store has a fault that no deletion would end.
+// disk. If that voter deletes messages early, it also needs space for all of them, unless this node's store has a fault
+// that no deletion would end.
 func (r *Replica) transferToFreeDisk(ctx context.Context) {
 	const message = "transferring leadership to a node with free disk space"
 	flags := r.store.Flags()
@@ -73,7 +74,8 @@ func (r *Replica) transferToFreeDisk(ctx context.Context) {
 	hasFault := !(flags &^ store.FlagDiskFull).Writeable()
 	var passedOver []string
 	isSafe := func(s *api.NodeStatus) bool {
-		if spares(s) || hasFault || r.hasSpace(s) {
+		neverDeletes := s.Disk != nil && !s.Disk.Deletes
+		if spares(s) || neverDeletes || r.hasSpace(s) || hasFault {
 			return true
 		}
 		passedOver = append(passedOver, s.NodeID)
@@ -81,7 +83,8 @@ func (r *Replica) transferToFreeDisk(ctx context.Context) {
 	}
 	if !r.transferTo(ctx, isSafe, message, "flags", flags) && len(passedOver) > 0 {
 		r.logger.Warn("keeping leadership although the disk is full, because nodes of an earlier release would delete "+
-			"more messages from their nearly full disks; free disk space, or upgrade those nodes", "nodes", passedOver)
+			"more messages from their nearly full disks; do not stop this node, but free disk space or upgrade one of "+
+			"those nodes", "nodes", passedOver)
 	}
 }
 
