@@ -70,7 +70,7 @@ func (r *Replica) gossipAddrs() (addrs []string) {
 // node is alone, so groups that have started at different times would stay apart.
 func (r *Replica) findOtherGroups() {
 	d := r.tables.Directory()
-	var names, addrs []string
+	var names []string
 	switch {
 	case d.Several():
 		names = d.Names()
@@ -79,19 +79,24 @@ func (r *Replica) findOtherGroups() {
 	default:
 		return
 	}
-	members := r.members.Members()
+	if addrs := r.addrsOfMissingGroups(names); len(addrs) > 0 { // One at a time, because a silent address takes seconds.
+		_, _ = r.members.Join([]string{addrs[rand.IntN(len(addrs))]})
+	}
+}
+
+// addrsOfMissingGroups lists the gossip addresses that may lead to those of some broker groups of which gossip knows no
+// living node.
+func (r *Replica) addrsOfMissingGroups(names []string) (addrs []string) {
+	d, members := r.tables.Directory(), r.members.Members()
 	for _, name := range names {
 		if !slices.ContainsFunc(members, func(m membership.Member) bool { return m.BrokerGroup == name && m.Lives() }) {
 			addrs = slices.Concat(addrs, d.Copy(name).Head.Gossip, r.cfg.Join)
 		}
 	}
 	slices.Sort(addrs)
-	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool {
+	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool {
 		return slices.ContainsFunc(members, func(m membership.Member) bool { return m.GossipAddr == addr && m.Lives() })
 	})
-	if len(addrs) > 0 { // One at a time, because a silent address takes seconds.
-		_, _ = r.members.Join([]string{addrs[rand.IntN(len(addrs))]})
-	}
 }
 
 // watchOtherLeaders runs at each change in gossip.
