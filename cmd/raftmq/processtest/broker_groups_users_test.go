@@ -1,7 +1,10 @@
 package processtest
 
 import (
+	"context"
+	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,12 +15,12 @@ import (
 )
 
 // sendsFromTheStart connects as soon as a node's port is open, as a client does that was left running, and returns the
-// code of the first response that decides about a send.
+// code of the first response that decides about a send, or -1.
 func (c securedGroups) sendsFromTheStart(n *groupNode, as client.Credentials) <-chan int32 {
 	decision := make(chan int32, 1)
-	ctx := client.With(c.t.Context(), client.Options{Credentials: as})
+	ctx, cancel := context.WithTimeout(client.With(c.t.Context(), client.Options{Credentials: as}), time.Minute)
 	go func() {
-		defer close(decision)
+		defer cancel()
 		for ctx.Err() == nil {
 			conn, err := client.Dial(ctx, n.addr())
 			if err != nil {
@@ -31,6 +34,7 @@ func (c securedGroups) sendsFromTheStart(n *groupNode, as client.Credentials) <-
 				return
 			}
 		}
+		decision <- -1
 	}()
 	return decision
 }
@@ -75,5 +79,37 @@ func TestAReturningBrokerGroupServesByTheCurrentUsers(t *testing.T) {
 	b.start(t)
 	if code := <-success; code != remoting.ResponseSuccess {
 		t.Errorf("without the home group, a user gets code %d", code)
+	}
+}
+
+// A join waits longer for a silent address than a returning broker group waits for the users.
+func TestSilentAddressesDoNotHideTheCurrentUsers(t *testing.T) {
+	t.Parallel()
+	c := startSecuredGroups(t)
+	a, b := c.nodes[0], c.nodes[1]
+	admin := " " + c.at("a") + " --credentials " + filepath.Join(c.dir, "s", "tools.yml")
+	c.says(true, "topic create T --queues 1 --on b"+admin)
+	deleted := c.user("deleted", "acl set --topic T --allow pub")
+	c.call(b, deleted, nil, remoting.RequestGetTopicConfig, "", "topic", "T")
+
+	var silent []string
+	for range 20 { // A node that looks for a broker group tries a random address.
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = listener.Close() })
+		silent = append(silent, listener.Addr().String())
+	}
+	for _, n := range c.nodes {
+		n.kill()
+		n.args[slices.Index(n.args, "--join")+1] = strings.Join(silent, ",")
+	}
+	a.start(t)
+	c.says(true, "user delete deleted --yes --timeout=120s"+admin)
+	refusal := c.sendsFromTheStart(b, deleted)
+	b.start(t)
+	if code := <-refusal; code != remoting.ResponseNoPermission {
+		t.Errorf("a user who was deleted during the outage gets code %d:\n%s", code, b.stderr.String())
 	}
 }
