@@ -79,7 +79,8 @@ func (r *Replica) findOtherGroups() {
 	default:
 		return
 	}
-	if addrs := r.addrsOfMissingGroups(names); len(addrs) > 0 { // One at a time, because a silent address takes seconds.
+	// One at a time, because a silent address takes seconds.
+	if addrs := r.addrsOfMissingGroups(names); len(addrs) > 0 {
 		_, _ = r.members.Join([]string{addrs[rand.IntN(len(addrs))]})
 	}
 }

@@ -25,7 +25,8 @@ func (r *Replica) copyUsersAfterOutage(commit command.Commit) {
 		return
 	}
 	r.logger.Info("copying the home group's users before this node takes writes", "home-group", home)
-	for _, addr := range r.addrsOfMissingGroups([]string{home}) { // All at once, because a silent address takes seconds.
+	// All at once, because a silent address takes seconds.
+	for _, addr := range r.addrsOfMissingGroups([]string{home}) {
 		r.spawn(func() { _, _ = r.members.Join([]string{addr}) })
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, homePatience)
