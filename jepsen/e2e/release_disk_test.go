@@ -13,15 +13,16 @@ import (
 func TestFullLeaderHandsOverToTheFifthReleaseOnlyIfThatDeletesNothing(t *testing.T) {
 	nightly(t)
 	t.Parallel()
-	for _, remedy := range []string{"space", "setting"} {
+	// The followers' limit is 50 %, and the limit of the leader must not matter.
+	for remedy, leaderRatio := range map[string]string{"space": "30", "setting": "85"} {
 		t.Run(remedy, func(t *testing.T) {
 			t.Parallel()
-			fillLeaderBesideTheFifthRelease(t, remedy)
+			fillLeaderBesideTheFifthRelease(t, remedy, leaderRatio)
 		})
 	}
 }
 
-func fillLeaderBesideTheFifthRelease(t *testing.T, remedy string) {
+func fillLeaderBesideTheFifthRelease(t *testing.T, remedy, leaderRatio string) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -30,11 +31,12 @@ func fillLeaderBesideTheFifthRelease(t *testing.T, remedy string) {
 	}
 	const diskBytes = 256 << 20
 	config := cluster.Config{Binary: releasedBinary(t, fifthRelease), Flags: steadyFlags(append(smallFlags(),
-		"--disk-max-used-space-ratio=40", "--disk-space-clean-forcibly-ratio=50", "--clean-resource-interval=1s")...)}
+		"--disk-max-used-space-ratio=10", "--disk-space-clean-forcibly-ratio=50", "--clean-resource-interval=1s")...)}
 	c := startPrepared(t, config, func(c *cluster.Cluster) { limitDisksTo(t, c, diskBytes) })
 	upgraded, earlier := c.Nodes()[0], c.Nodes()[1:]
 	must(upgraded.Stop(withTimeout(t, time.Minute)))
 	upgraded.Binary = serverBin(t)
+	upgraded.Flags = []string{"--disk-space-clean-forcibly-ratio=" + leaderRatio}
 	must(upgraded.Start())
 	tool := commands{t, c.ClientAddrs()}
 	tool.says(true, "", "cluster wait", "")
@@ -60,6 +62,7 @@ func fillLeaderBesideTheFifthRelease(t *testing.T, remedy string) {
 
 	if remedy == "space" {
 		must(freeDisk(earlier[1]))
+		must(fillDisk(earlier[1], diskBytes*6/10))
 		eventually(t, time.Minute, "the node with space leads", func() bool { return leaderOf(t, c) == earlier[1] })
 	} else {
 		tool.says(true, "", "config set clean-file-forcibly-enable false", "")

@@ -62,8 +62,7 @@ func (r *Replica) leaveFullDisk(ctx context.Context) {
 }
 
 // transferToFreeDisk takes a voter of an earlier release last, because such a leader deletes more from a nearly full
-// disk. If that voter deletes messages early, it also needs space for all of them, unless this node's store has a fault
-// that no deletion would end.
+// disk. That voter must also keep all messages, unless this node's store has a fault that no deletion would end.
 func (r *Replica) transferToFreeDisk(ctx context.Context) {
 	const message = "transferring leadership to a node with free disk space"
 	flags := r.store.Flags()
@@ -74,8 +73,7 @@ func (r *Replica) transferToFreeDisk(ctx context.Context) {
 	hasFault := !(flags &^ store.FlagDiskFull).Writeable()
 	var passedOver []string
 	isSafe := func(s *api.NodeStatus) bool {
-		neverDeletes := s.Disk != nil && !s.Disk.Deletes
-		if spares(s) || neverDeletes || r.hasSpace(s) || hasFault {
+		if spares(s) || r.keepsAllMessages(s) || hasFault {
 			return true
 		}
 		passedOver = append(passedOver, s.NodeID)
@@ -86,6 +84,15 @@ func (r *Replica) transferToFreeDisk(ctx context.Context) {
 			"more messages from their nearly full disks; do not stop this node, but free disk space or upgrade one of "+
 			"those nodes", "nodes", passedOver)
 	}
+}
+
+// keepsAllMessages reports whether a node would delete no message early if it led now. The node's own settings decide,
+// which the first releases do not report.
+func (r *Replica) keepsAllMessages(s *api.NodeStatus) bool {
+	if s.Disk == nil {
+		return r.hasSpace(s)
+	}
+	return !s.Disk.Deletes || s.DiskRatio <= float64(s.Disk.LimitPercent)/100
 }
 
 // followerHasSpace reports whether hasSpace holds for another voter.
