@@ -1,13 +1,6 @@
 package replica
 
-import (
-	"context"
-	"time"
-
-	"raftmq/commitlog/store"
-	"raftmq/fsm/command"
-	"raftmq/transport/api"
-)
+import "time"
 
 const (
 	mib = 1 << 20
@@ -52,56 +45,4 @@ func (s diskSizes) withRaftDisk(total int64) diskSizes {
 	s.walSegment, s.raftLog, s.raftMinFree = own.walSegment, own.raftLog, own.minFree
 	s.inFlight = min(s.inFlight, own.inFlight)
 	return s
-}
-
-// leaveFullDisk is a leader's loop. It transfers leadership when this node's store accepts no messages and another
-// voter's does.
-func (r *Replica) leaveFullDisk(ctx context.Context) {
-	isFull := func() bool { return !r.store.Flags().Writeable() }
-	whileUnfit(ctx, isFull, func() { r.transferToFreeDisk(ctx) })
-}
-
-// transferToFreeDisk takes a voter of an earlier release last, because such a leader deletes more from a nearly full
-// disk. That voter must also keep all messages, unless this node's store has a fault that no deletion would end.
-func (r *Replica) transferToFreeDisk(ctx context.Context) {
-	const message = "transferring leadership to a node with free disk space"
-	flags := r.store.Flags()
-	spares := func(s *api.NodeStatus) bool { return command.Level(s.Level) >= command.LevelSparingDeletion }
-	if r.transferTo(ctx, spares, message, "flags", flags) {
-		return
-	}
-	hasFault := !(flags &^ store.FlagDiskFull).Writeable()
-	var passedOver []string
-	isSafe := func(s *api.NodeStatus) bool {
-		if spares(s) || r.keepsAllMessages(s) || hasFault {
-			return true
-		}
-		passedOver = append(passedOver, s.NodeID)
-		return false
-	}
-	if !r.transferTo(ctx, isSafe, message, "flags", flags) && len(passedOver) > 0 {
-		r.logger.Warn("keeping leadership although the disk is full, because nodes of an earlier release would delete "+
-			"more messages from their nearly full disks; do not stop this node, but free disk space or upgrade one of "+
-			"those nodes", "nodes", passedOver)
-	}
-}
-
-// keepsAllMessages reports whether a node would delete no message early if it led now. The node's own settings decide,
-// which the first releases do not report.
-func (r *Replica) keepsAllMessages(s *api.NodeStatus) bool {
-	if s.Disk == nil {
-		return r.hasSpace(s)
-	}
-	return !s.Disk.Deletes || s.DiskRatio <= float64(s.Disk.LimitPercent)/100
-}
-
-// followerHasSpace reports whether hasSpace holds for another voter.
-func (r *Replica) followerHasSpace(ctx context.Context) bool {
-	return r.calls.findFollower(ctx, r.hasSpace) != ""
-}
-
-// hasSpace reports whether a node has enough disk space to keep all messages until they expire.
-func (r *Replica) hasSpace(s *api.NodeStatus) bool {
-	limit := float64(r.running().DiskSpaceCleanForciblyRatio) / 100
-	return s.RunningFlags == "" && s.DiskRatio >= 0 && s.DiskRatio <= limit
 }
