@@ -388,7 +388,11 @@ func (l *Loop) trigger(ctx context.Context) (t trigger) {
 		return t
 	}
 	l.Watch.look() // The warning comes before the deletion.
-	if l.over++; l.over <= grace || !peersFull && l.cfg.Spare != nil && l.cfg.Spare(ctx) {
+	if !peersFull && l.cfg.Spare != nil && l.cfg.Spare(ctx) {
+		l.over = 0 // A leader that becomes full later needs the time to hand over.
+		return t
+	}
+	if l.over++; l.over <= grace {
 		return t
 	}
 	// Trimmed segments must be removed first, before it is known how many more must go.

@@ -308,6 +308,7 @@ func TestGrace(t *testing.T) {
 	spare = true
 	rounds(5, 0)
 	spare = false
+	rounds(grace, 0) // The time counts from when no other node has space.
 	rounds(1, 1)
 }
 
