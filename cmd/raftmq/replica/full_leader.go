@@ -15,18 +15,21 @@ func (r *Replica) leaveFullDisk(ctx context.Context) {
 	whileUnfit(ctx, isFull, func() { r.transferToFreeDisk(ctx) })
 }
 
-// transferToFreeDisk takes a voter of an earlier release last. That voter must also be a safe successor, unless this
-// node's store has a fault that no deletion would end.
+// transferToFreeDisk prefers a voter with space for all messages, and among equals a voter of this release. Only a
+// fault of this node's store, which no deletion would end, justifies a successor that is not safe.
 func (r *Replica) transferToFreeDisk(ctx context.Context) {
 	const message = "transferring leadership to a node with free disk space"
-	flags := r.store.Flags()
-	if r.transferTo(ctx, deletesSparingly, message, "flags", flags) {
-		return
+	flags, rules := r.store.Flags(), r.diskRules()
+	isBest := func(s *api.NodeStatus) bool { return rules.hasSpace(s) && deletesSparingly(s) }
+	for _, preferred := range []func(*api.NodeStatus) bool{isBest, rules.hasSpace, rules.isSafeSuccessor} {
+		if r.transferTo(ctx, preferred, message, "flags", flags) {
+			return
+		}
 	}
 	hasFault := !(flags &^ store.FlagDiskFull).Writeable()
 	var passedOver []string
 	wanted := func(s *api.NodeStatus) bool {
-		if hasFault || r.diskRules().isSafeSuccessor(s) {
+		if hasFault || rules.isSafeSuccessor(s) {
 			return true
 		}
 		passedOver = append(passedOver, s.NodeID)
@@ -34,8 +37,8 @@ func (r *Replica) transferToFreeDisk(ctx context.Context) {
 	}
 	if !r.transferTo(ctx, wanted, message, "flags", flags) && len(passedOver) > 0 {
 		r.logger.Warn("keeping leadership although the disk is full, because nodes of an earlier release would delete "+
-			"more messages from their nearly full disks; do not stop this node, but free disk space or upgrade one of "+
-			"those nodes", "nodes", passedOver)
+			"more messages from their nearly full disks; do not stop this node, but free disk space",
+			"nodes", passedOver)
 	}
 }
 
