@@ -388,11 +388,9 @@ func (l *Loop) trigger(ctx context.Context) (t trigger) {
 		return t
 	}
 	l.Watch.look() // The warning comes before the deletion.
-	if !peersFull && l.cfg.Spare != nil && l.cfg.Spare(ctx) {
-		l.over = 0 // A leader that becomes full later needs the time to hand over.
-		return t
-	}
-	if l.over++; l.over <= grace {
+	// A handover does not help against full followers, but a leader that is full itself is about to hand over.
+	mayHandOver := !peersFull || l.cfg.Store.Flags()&store.FlagDiskFull != 0
+	if l.over++; l.over <= grace || mayHandOver && l.cfg.Spare != nil && l.cfg.Spare(ctx) {
 		return t
 	}
 	// Trimmed segments must be removed first, before it is known how many more must go.

@@ -308,7 +308,6 @@ func TestGrace(t *testing.T) {
 	spare = true
 	rounds(5, 0)
 	spare = false
-	rounds(grace, 0) // The time counts from when no other node has space.
 	rounds(1, 1)
 }
 
@@ -340,6 +339,29 @@ func TestFullFollowers(t *testing.T) {
 		l.over = grace
 		if l.round(t.Context()); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: proposed %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// A leader that becomes the second full node must not delete messages in the seconds before its handover.
+func TestFullLeaderWaitsForAVoterWithSpace(t *testing.T) {
+	for spare, wantTrims := range map[bool]int{true: 0, false: 1} {
+		now := time.Date(2024, 5, 6, 12, 0, 0, 0, time.UTC)
+		f := &fakeStore{ages: hours(1, 1, 1), space: used(91), now: func() time.Time { return now }}
+		f.flags = store.FlagDiskFull
+		var got []int64
+		l := newLoop(Config{
+			Store:     f,
+			Commit:    collect(t, &got),
+			Current:   usual(nil, true),
+			Spare:     func(context.Context) bool { return spare },
+			PeersFull: func() bool { return true },
+			Location:  time.UTC,
+			Now:       f.now,
+		})
+		l.over = grace
+		if l.round(t.Context()); len(got) != wantTrims {
+			t.Errorf("a voter has space: %t, and the trims are %v", spare, got)
 		}
 	}
 }
