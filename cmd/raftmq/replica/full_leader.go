@@ -42,12 +42,6 @@ func (r *Replica) transferToFreeDisk(ctx context.Context) {
 	}
 }
 
-// followerHasSpace reports whether another voter would take over, and has enough disk space to keep all messages until
-// they expire.
-func (r *Replica) followerHasSpace(ctx context.Context) bool {
-	return r.calls.findFollower(ctx, r.diskRules().hasSpace) != ""
-}
-
 // diskRules judge the disks of other voters. The percentages are this leader's settings.
 type diskRules struct {
 	maxUsedPercent, forciblyPercent int

@@ -81,7 +81,7 @@ func (r *Replica) newServices() {
 		Commit:    r.messaging.Commit,
 		Interval:  cfg.CleanResourceInterval,
 		Current:   func() retention.Limits { return r.running().Retention() },
-		Spare:     r.followerHasSpace,
+		Spare:     r.newSpareVoter(),
 		PeersFull: r.peers.DisksFull,
 		Holders:   []retention.Holder{{Name: "waiting timer messages", Save: r.messaging.Timers.Keep}},
 		Offload:   r.newOffloader().Offload,
