@@ -32,7 +32,8 @@ func (r *Replica) newSpareVoter() func(context.Context) bool {
 		rules, follows := r.diskRules(), false
 		id := r.calls.findFollower(ctx, func(s *api.NodeStatus) bool {
 			follows = follows || s.NodeID == voter.id
-			return rules.hasSpace(s)
+			// While a majority is full, the deletion waits only for a handover that can happen now.
+			return rules.hasSpace(s) && (!rules.isMajorityFull || r.raft.CanTakeOver(s.NodeID) == nil)
 		})
 		if id != "" {
 			if id != voter.id {
