@@ -360,7 +360,8 @@ func TestFullLeaderWaitsForAVoterWithSpace(t *testing.T) {
 			Now:       f.now,
 		})
 		l.over = grace
-		if l.round(t.Context()); len(got) != wantTrims {
+		l.round(t.Context())
+		if len(got) != wantTrims {
 			t.Errorf("a voter has space: %t, and the trims are %v", spare, got)
 		}
 	}

@@ -22,7 +22,8 @@ func TestHowLongADeletionWaitsForAnAbsentVoter(t *testing.T) {
 		}
 	}
 	voter := spareVoter{"n3", seen}
-	if voter.isAwaited(seen, true, true); voter.isAwaited(seen, false, true) {
+	voter.isAwaited(seen, true, true)
+	if voter.isAwaited(seen, false, true) {
 		t.Error("the deletion waits for a voter that had no space when it last responded")
 	}
 }
