@@ -60,7 +60,16 @@ func TestAVoterThatCatchesUpDoesNotKeepAMajorityFull(t *testing.T) {
 	spare := (leader + 2) % 3
 	mustRunRaftmq(t, "", "topic", "create", "t", "--queues", "1", at)
 	c.kill(spare)
-	mustRunRaftmq(t, strings.Repeat(strings.Repeat("x", 100*setting.KiB)+"\n", 300), "produce", "--topic", "t", at)
+	// The voter fetches the log only if the leader has compacted the entries that it lacks. The second snapshot covers
+	// the first messages, and the third snapshot shows that the compaction behind the second has finished.
+	for range 3 {
+		before := nodeStatusOf(c.addr(leader)).AppliedIndex
+		mustRunRaftmq(t, strings.Repeat(strings.Repeat("x", 100*setting.KiB)+"\n", 100), "produce", "--topic", "t", at)
+		testkit.Eventually(t, "the leader takes a snapshot", func() bool {
+			s := nodeStatusOf(c.addr(leader))
+			return s != nil && s.SnapshotIndex > before
+		})
+	}
 	c.start(spare)
 	c.await("the voter fetches the log", func(s [3]*api.NodeStatus) bool {
 		return s[spare].CatchUp != nil && s[spare].LeaderID != ""
