@@ -21,6 +21,7 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/workload"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -333,6 +334,8 @@ func sceneAdmin(t *testing.T, s *stage) {
 	want := 3
 	if s.standby {
 		want *= 2
+		// The library keeps its first route forever, and a new cluster opens its standby ports just after it serves.
+		awaitStandbyName(t, s.c, topic)
 	}
 	eventually(t, time.Minute, fmt.Sprint(want, " queues"), func() bool { // Each request goes to another node.
 		queues, err := a.FetchPublishMessageQueues(ctx, topic)
@@ -348,6 +351,19 @@ func sceneAdmin(t *testing.T, s *stage) {
 		_ = a.DeleteTopic(ctx, admin.WithTopicDelete(topic), admin.WithBrokerAddrDelete(node.Addrs.Client))
 		return !listed(topic)()
 	})
+}
+
+// awaitStandbyName waits until each node's route of the topic has the standby name.
+func awaitStandbyName(t *testing.T, c *cluster.Cluster, topic string) {
+	t.Helper()
+	for _, address := range c.ClientAddrs() {
+		nameServer := client.NewCluster([]string{address})
+		t.Cleanup(func() { _ = nameServer.Close() })
+		eventually(t, time.Minute, "the standby name at "+address, func() bool {
+			route, err := nameServer.StockRoute(t.Context(), topic)
+			return err == nil && len(route.QueueDatas) == 2
+		})
+	}
 }
 
 // TestTLSIsRefused: a client that uses TLS gets no connection, and other clients are not affected.
