@@ -327,10 +327,14 @@ func (m *Membership) spreadTags() {
 		case <-m.ctx.Done():
 			return
 		case <-m.wakeSpread:
-			// memberlist drops an update in silence if it refutes a suspicion at the same moment.
-			for try := 0; try == 0 || try < spreadTries && !m.table.isAnnounced(); try++ {
+			// After Close nothing is sent, so each further try would delay Close by the whole timeout.
+			for try := 0; try < spreadTries && m.ctx.Err() == nil; try++ {
 				if err := m.list.UpdateNode(spreadTimeout); err != nil {
 					m.logger.Debug("other members have not confirmed this node's new tags yet", "error", err)
+				}
+				// memberlist drops an update in silence if it refutes a suspicion at the same moment.
+				if m.table.isAnnounced() {
+					break
 				}
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftmq/scripts/testkit"
@@ -457,6 +458,27 @@ func TestCloseWhileJoiningASilentPeer(t *testing.T) {
 		a.Close()
 		if d := time.Since(start); d > 2*time.Second {
 			t.Errorf("close took %s", d)
+		}
+	})
+}
+
+// The tags change several times just after an election, and closed gossip can send none of those changes.
+func TestCloseWhileTagsSpread(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		a, _, _ := three(t)
+		for _, version := range []string{"first", "second"} {
+			if err := a.UpdateTags(func(tags *Tags) { tags.Version = version }); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+		}
+		began := time.Now()
+		if err := a.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took > spreadTimeout {
+			t.Errorf("Close took %s of simulated time, want at most the one wait that had begun", took)
 		}
 	})
 }
