@@ -61,9 +61,9 @@ type Reconciler struct {
 // ErrNoQuorum: the change would leave too few voters that answer.
 var ErrNoQuorum = errors.New("membership: too few voters would answer")
 
-// healthyWithin is how recently a voter must have answered the leader's Raft to count as healthy:
+// HealthyWithin is how recently a voter must have answered the leader's Raft to count as healthy:
 // several heartbeats.
-const healthyWithin = 2 * time.Second
+const HealthyWithin = 2 * time.Second
 
 // repeatAfter is the least time between two lines about the same failure.
 const repeatAfter = 30 * time.Second
@@ -240,7 +240,7 @@ func (r *Reconciler) surplus(ctx context.Context, there map[string]bool) error {
 	}
 	for _, v := range voters {
 		if !isSurplus(v.NodeID) || v.NodeID == r.Self.NodeID || there[v.NodeID+"/"+v.Incarnation] ||
-			r.silence(v) < healthyWithin {
+			r.silence(v) < HealthyWithin {
 			continue
 		}
 		if err := CheckRemoval(r.Self.NodeID, v, voters, r.Voters.LastContact); err != nil {
@@ -288,7 +288,7 @@ func CheckRemoval(self string, v Voter, voters []Voter, lastContact func(nodeID 
 			continue
 		}
 		stay++
-		if o.NodeID == self || time.Since(lastContact(o.NodeID)) < healthyWithin {
+		if o.NodeID == self || time.Since(lastContact(o.NodeID)) < HealthyWithin {
 			healthy++
 		}
 	}

@@ -83,7 +83,7 @@ func (o *Service) removeNode(ctx context.Context, req api.RemoveRequest) (api.Em
 	if err := o.awaitQuorumWithout(ctx, *target, list); err != nil {
 		return api.Empty{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
-	alive := o.isAlive(*target)
+	alive := o.mayRun(*target)
 	if alive && !req.Leaving && !req.Force {
 		alive = o.staysAlive(ctx, *target)
 	}
@@ -146,13 +146,19 @@ func (o *Service) isAlive(v membership.Voter) bool {
 	return false
 }
 
-// staysAlive waits until a node that gossip sees alive answers this leader, which reports true, or gossip sees it fail.
+// mayRun reports whether gossip sees the node alive, or the node has responded to this leader lately. A restarted node
+// can respond before gossip has noticed its return.
+func (o *Service) mayRun(v membership.Voter) bool {
+	return o.isAlive(v) || time.Since(Voters{o.cfg.Raft}.LastContact(v.NodeID)) < membership.HealthyWithin
+}
+
+// staysAlive waits until a node that may run answers this leader, which reports true, or is seen to have failed.
 // That takes some ten seconds after a node has stopped; if it was removed earlier, the reconciler would add it again.
 func (o *Service) staysAlive(ctx context.Context, v membership.Voter) bool {
 	ctx, cancel := context.WithTimeout(ctx, failureTimeout)
 	defer cancel()
 	began := time.Now()
-	for o.isAlive(v) {
+	for o.mayRun(v) {
 		if (Voters{o.cfg.Raft}).LastContact(v.NodeID).After(began) {
 			return true
 		}
