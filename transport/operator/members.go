@@ -84,7 +84,7 @@ func (o *Service) removeNode(ctx context.Context, req api.RemoveRequest) (api.Em
 		return api.Empty{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	alive := o.mayRun(*target)
-	if alive && !req.Leaving && !req.Force {
+	if !req.Leaving && !req.Force {
 		alive = o.staysAlive(ctx, *target)
 	}
 	if err := ctx.Err(); err != nil {
@@ -152,13 +152,14 @@ func (o *Service) mayRun(v membership.Voter) bool {
 	return o.isAlive(v) || time.Since(Voters{o.cfg.Raft}.LastContact(v.NodeID)) < membership.HealthyWithin
 }
 
-// staysAlive waits until a node that may run answers this leader, which reports true, or is seen to have failed.
-// That takes some ten seconds after a node has stopped; if it was removed earlier, the reconciler would add it again.
+// staysAlive waits until a node answers this leader, which reports true, or gossip sees it fail. That takes some ten
+// seconds after a node has stopped; if it was removed earlier, the reconciler would add it again. A failed node gets
+// several heartbeats too, because it may have just restarted, or this leader may not have reached it yet.
 func (o *Service) staysAlive(ctx context.Context, v membership.Voter) bool {
 	ctx, cancel := context.WithTimeout(ctx, failureTimeout)
 	defer cancel()
 	began := time.Now()
-	for o.mayRun(v) {
+	for o.isAlive(v) || time.Since(began) < membership.HealthyWithin {
 		if (Voters{o.cfg.Raft}).LastContact(v.NodeID).After(began) {
 			return true
 		}
