@@ -21,11 +21,16 @@ import (
 // long as fewer than a majority are strangers, since one of the others holds each committed entry.
 // When a majority has lost its data (F57), entries may be gone that the candidate never had, so no
 // node leads until an operator has accepted that (Recover).
+//
+// The candidate's configuration can be outdated too. Half of the voters and a non-voter are a majority once that
+// non-voter is promoted, and they commit the promotion without the other half. So while there is a non-voter, half of
+// the voters already count as a majority that has lost its data.
 type ballots struct {
-	voters   func() []raft.ServerID // the other voters of the latest configuration
-	patience time.Duration          // a stranger's vote waits so long for the other answers
-	logger   hclog.Logger
-	now      func() time.Time
+	voters    func() []raft.ServerID // the other voters of the latest configuration
+	nonvoters func() []string        // the node ids of its non-voters
+	patience  time.Duration          // a stranger's vote waits so long for the other answers
+	logger    hclog.Logger
+	now       func() time.Time
 
 	mu     sync.Mutex
 	rounds [2]*round       // the latest vote and pre-vote
@@ -34,7 +39,13 @@ type ballots struct {
 }
 
 func newBallots(voters func() []raft.ServerID, patience time.Duration, logger hclog.Logger) *ballots {
-	return &ballots{voters: voters, patience: patience, logger: logger, now: time.Now}
+	return &ballots{
+		voters:    voters,
+		nonvoters: func() []string { return nil },
+		patience:  patience,
+		logger:    logger,
+		now:       time.Now,
+	}
 }
 
 // round is one term's vote or pre-vote; guarded by ballots.mu.
@@ -113,21 +124,32 @@ func (b *ballots) round(pre bool, term uint64) *round {
 	return b.rounds[i]
 }
 
-// majorityLost reports whether strangers have answered for a majority of the voters, and records
-// which ones.
+// majorityLost reports whether entries can have been committed without any voter that has answered for itself, and
+// records the voters for which strangers have answered.
 func (b *ballots) majorityLost(r *round) bool {
 	b.lost = nil
-	if all := len(b.voters()) + 1; len(r.strangers) < all/2+1 {
+	voters, suspects, nonvoters := len(b.voters())+1, len(r.strangers), b.nonvoters()
+	if len(nonvoters) > 0 { // The next configuration may have one more voter, which was not asked.
+		voters, suspects = voters+1, suspects+1
+	}
+	if suspects < majorityOf(voters) {
 		return false
 	}
 	b.lost = slices.Sorted(maps.Keys(r.strangers))
 	if now := b.now(); now.Sub(b.warned) >= ballotRepeat {
 		b.warned = now
-		b.logger.Error("a majority of the voters has lost its data: this node does not lead until an operator "+
-			"accepts that acknowledged messages may be lost", "lost", b.lost)
+		if len(b.lost) < majorityOf(len(b.voters())+1) {
+			b.logger.Warn("half of the voters have lost their data, so this node does not lead: a non-voter may have "+
+				"been promoted, and may hold acknowledged messages", "lost", b.lost, "non-voters", nonvoters)
+		} else {
+			b.logger.Error("a majority of the voters has lost its data: this node does not lead until an operator "+
+				"accepts that acknowledged messages may be lost", "lost", b.lost)
+		}
 	}
 	return true
 }
+
+func majorityOf(voters int) int { return voters/2 + 1 }
 
 // lostMajority is the majority that has lost its data, nil when there is none.
 func (b *ballots) lostMajority() []raft.ServerID {

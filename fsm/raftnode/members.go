@@ -65,9 +65,27 @@ func (n *Node) otherVoters() []raft.ServerID {
 	return others
 }
 
+// nonvoters are the ids of the nodes without a vote in the latest configuration.
+func (n *Node) nonvoters() (ids []string) {
+	r := n.running.Load()
+	if r == nil {
+		return nil
+	}
+	for _, s := range r.GetConfiguration().Configuration().Servers {
+		if s.Suffrage != raft.Voter {
+			id, _ := splitServerID(s.ID)
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // LostMajority describes why this node cannot lead although it has the newest remaining log.
 type LostMajority struct {
-	Nodes []string // a majority of the voters, which came back without their data
+	Nodes []string // the voters that came back without their data
+	// Nonvoters is empty if Nodes are a majority. Otherwise Nodes are half of the voters, and they may have promoted
+	// one of these nodes and committed entries with it.
+	Nonvoters []string
 	// LastIndex is the last entry of this node, stored at LastTime. Messages acknowledged later are
 	// lost.
 	LastIndex uint64
@@ -87,6 +105,9 @@ func (n *Node) LostMajority() *LostMajority {
 	for _, id := range ids {
 		node, _ := splitServerID(id)
 		lost.Nodes = append(lost.Nodes, node)
+	}
+	if len(ids) < majorityOf(len(n.otherVoters())+1) {
+		lost.Nonvoters = n.nonvoters()
 	}
 	var l raft.Log
 	if err := n.logs.GetLog(lost.LastIndex, &l); err == nil {

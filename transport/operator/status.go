@@ -310,6 +310,14 @@ func (o *Service) NoClusterText() string {
 
 // lostMajorityText describes which messages may be lost, and what an operator must decide.
 func lostMajorityText(lost *raftnode.LostMajority) string {
+	if len(lost.Nonvoters) > 0 {
+		return fmt.Sprintf("%s came back without data, and %s may have become a voter without this node's knowledge: "+
+			"messages that were acknowledged after %s (entry %d, the last one here) may be missing here, so this node "+
+			"does not lead by itself. Start all other nodes. If they elect no leader: stop the nodes that have their "+
+			"data, run raftmq cluster recover on the data folder with the most recent Raft log, and start that node",
+			strings.Join(lost.Nodes, " and "), strings.Join(lost.Nonvoters, " or "),
+			lost.LastTime.UTC().Format(time.RFC3339), lost.LastIndex)
+	}
 	return fmt.Sprintf("%s came back without data, and they were a majority: messages that were acknowledged after %s "+
 		"(entry %d, the last one here) may be lost, so this node does not lead by itself. If their data can be "+
 		"brought "+
