@@ -54,7 +54,9 @@ type round struct {
 	granted map[raft.ServerID]bool
 	// strangers are those in whose place another node has granted
 	strangers map[raft.ServerID]bool
-	changed   chan struct{} // closed and replaced at each answer
+	// counted maps those whose stranger's vote has counted to that stranger
+	counted map[raft.ServerID]raft.ServerID
+	changed chan struct{} // closed and replaced at each answer
 }
 
 // ballotRepeat is the least time between two warnings.
@@ -84,6 +86,7 @@ func (b *ballots) counts(pre bool, term uint64, asked raft.ServerID, answered []
 			return false
 		}
 		if all {
+			r.counted[asked] = raft.ServerID(answered)
 			return true
 		}
 		if !refused {
@@ -107,6 +110,14 @@ func (b *ballots) counts(pre bool, term uint64, asked raft.ServerID, answered []
 	}
 }
 
+// hasVotedFor reports whether a stranger's vote has counted in place of the asked server in the election of a term.
+func (b *ballots) hasVotedFor(stranger, asked raft.ServerID, term uint64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	r := b.rounds[0]
+	return r != nil && r.term == term && r.counted[asked] == stranger
+}
+
 func (b *ballots) round(pre bool, term uint64) *round {
 	i := 0
 	if pre {
@@ -119,6 +130,7 @@ func (b *ballots) round(pre bool, term uint64) *round {
 		term:      term,
 		granted:   map[raft.ServerID]bool{},
 		strangers: map[raft.ServerID]bool{},
+		counted:   map[raft.ServerID]raft.ServerID{},
 		changed:   make(chan struct{}),
 	}
 	return b.rounds[i]

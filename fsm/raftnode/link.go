@@ -169,7 +169,7 @@ func (l *link) AppendEntries(
 		err = l.Transport.AppendEntries(id, at, args, resp)
 	}
 	if err == nil {
-		err = checkAnswerer(id, at, resp.ID)
+		err = l.checkAnswerer(id, at, raft.ServerID(resp.ID), args.Term)
 	}
 	if names {
 		l.notices.end(id, target, args, err == nil && resp.Success && resp.Term == args.Term)
@@ -201,10 +201,20 @@ func (l *link) AppendEntries(
 
 // checkAnswerer refuses the answer of another node that has a member's address now. Raft would count
 // that node's copy of an entry twice.
-func checkAnswerer(asked raft.ServerID, at raft.ServerAddress, answered []byte) error {
+//
+// It also refuses the answer of a member that was wiped. That node has forgotten its term, so it would follow a leader
+// that its former self has helped to depose. The exception is a wiped node whose vote has counted for this leader:
+// all voters have granted that vote, so none of them was in a newer term.
+func (l *link) checkAnswerer(asked raft.ServerID, at raft.ServerAddress, answered raft.ServerID, term uint64) error {
+	if answered == "" || answered == asked {
+		return nil
+	}
 	want, _ := splitServerID(asked)
-	if got, _ := splitServerID(raft.ServerID(answered)); got != "" && got != want {
+	if got, _ := splitServerID(answered); got != want {
 		return fmt.Errorf("raftnode: node %s answers at %s, the address of node %s", got, at, want)
+	}
+	if !l.ballots.hasVotedFor(answered, asked, term) {
+		return fmt.Errorf("raftnode: node %s has lost its data, so it counts again only as a new member", want)
 	}
 	return nil
 }
