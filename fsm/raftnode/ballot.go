@@ -22,12 +22,12 @@ import (
 // When a majority has lost its data (F57), entries may be gone that the candidate never had, so no
 // node leads until an operator has accepted that (Recover).
 //
-// The candidate's configuration can be outdated too. Half of the voters and a non-voter are a majority once that
-// non-voter is promoted, and they commit the promotion without the other half. So while there is a non-voter, half of
-// the voters already count as a majority that has lost its data.
+// The candidate's configuration can be outdated or uncommitted too. Exactly half of its voters can be a majority of a
+// configuration with one voter more or less. So half of the voters already count as a lost majority, unless the
+// candidate knows that no other configuration was in use.
 type ballots struct {
 	voters    func() []raft.ServerID // the other voters of the latest configuration
-	nonvoters func() []string        // the node ids of its non-voters
+	isCurrent func() bool            // no other configuration than the latest can be in use (Node.hasCurrentVoters)
 	patience  time.Duration          // a stranger's vote waits so long for the other answers
 	logger    hclog.Logger
 	now       func() time.Time
@@ -41,7 +41,7 @@ type ballots struct {
 func newBallots(voters func() []raft.ServerID, patience time.Duration, logger hclog.Logger) *ballots {
 	return &ballots{
 		voters:    voters,
-		nonvoters: func() []string { return nil },
+		isCurrent: func() bool { return false },
 		patience:  patience,
 		logger:    logger,
 		now:       time.Now,
@@ -140,19 +140,17 @@ func (b *ballots) round(pre bool, term uint64) *round {
 // records the voters for which strangers have answered.
 func (b *ballots) majorityLost(r *round) bool {
 	b.lost = nil
-	voters, suspects, nonvoters := len(b.voters())+1, len(r.strangers), b.nonvoters()
-	if len(nonvoters) > 0 { // The next configuration may have one more voter, which was not asked.
-		voters, suspects = voters+1, suspects+1
-	}
-	if suspects < majorityOf(voters) {
+	strangers, voters := len(r.strangers), len(b.voters())+1
+	isHalf := 2*strangers == voters
+	if 2*strangers < voters || isHalf && b.isCurrent() {
 		return false
 	}
 	b.lost = slices.Sorted(maps.Keys(r.strangers))
 	if now := b.now(); now.Sub(b.warned) >= ballotRepeat {
 		b.warned = now
-		if len(b.lost) < majorityOf(len(b.voters())+1) {
-			b.logger.Warn("half of the voters have lost their data, so this node does not lead: a non-voter may have "+
-				"been promoted, and may hold acknowledged messages", "lost", b.lost, "non-voters", nonvoters)
+		if isHalf {
+			b.logger.Warn("half of the voters have lost their data, so this node does not lead: another node may hold "+
+				"newer acknowledged messages", "lost", b.lost)
 		} else {
 			b.logger.Error("a majority of the voters has lost its data: this node does not lead until an operator "+
 				"accepts that acknowledged messages may be lost", "lost", b.lost)
@@ -160,8 +158,6 @@ func (b *ballots) majorityLost(r *round) bool {
 	}
 	return true
 }
-
-func majorityOf(voters int) int { return voters/2 + 1 }
 
 // lostMajority is the majority that has lost its data, nil when there is none.
 func (b *ballots) lostMajority() []raft.ServerID {

@@ -38,6 +38,7 @@ type link struct {
 	leads   func(term uint64, id raft.ServerID) bool
 	stop    <-chan struct{}
 	obeyed  atomic.Uint64 // the newest term whose leader has chosen this node as the next one
+	led     atomic.Uint64 // a term in which this process has led, normally the newest
 	// turn and campaigns order the candidates after a leader has ended (see deadleader.go)
 	turn            func(term uint64) (from, until time.Time)
 	campaigns       func(term uint64) bool
@@ -150,6 +151,7 @@ func (l *link) AppendEntries(
 	if l.term() > args.Term {
 		return errDeposed
 	}
+	l.led.Store(args.Term)
 	args.Entries = firstBytes(args.Entries, maxAppendBytes)
 	boundCommit(args) // followers of earlier builds do not
 	var began time.Duration

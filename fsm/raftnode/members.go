@@ -65,27 +65,32 @@ func (n *Node) otherVoters() []raft.ServerID {
 	return others
 }
 
-// nonvoters are the ids of the nodes without a vote in the latest configuration.
-func (n *Node) nonvoters() (ids []string) {
+// hasCurrentVoters reports whether this process has written the last entry of its log as the leader, and has seen its
+// latest configuration committed. A later leader can change that configuration only after it has committed an entry
+// with a majority of those voters.
+func (n *Node) hasCurrentVoters() bool {
 	r := n.running.Load()
 	if r == nil {
-		return nil
+		return false
 	}
-	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if s.Suffrage != raft.Voter {
-			id, _ := splitServerID(s.ID)
-			ids = append(ids, id)
+	last := r.LastIndex()
+	if term, err := n.termOfLast(last); err != nil || term != n.link.led.Load() {
+		return false
+	}
+	for index := last; index > r.CommitIndex(); index-- {
+		var entry raft.Log
+		if err := n.logs.GetLog(index, &entry); err != nil || entry.Type == raft.LogConfiguration {
+			return false
 		}
 	}
-	return ids
+	return true
 }
 
 // LostMajority describes why this node cannot lead although it has the newest remaining log.
 type LostMajority struct {
 	Nodes []string // the voters that came back without their data
-	// Nonvoters is empty if Nodes are a majority. Otherwise Nodes are half of the voters, and they may have promoted
-	// one of these nodes and committed entries with it.
-	Nonvoters []string
+	// IsHalf means that Nodes are no majority of the voters that this node knows, but exactly half of them.
+	IsHalf bool
 	// LastIndex is the last entry of this node, stored at LastTime. Messages acknowledged later are
 	// lost.
 	LastIndex uint64
@@ -101,13 +106,10 @@ func (n *Node) LostMajority() *LostMajority {
 	if len(ids) == 0 {
 		return nil
 	}
-	lost := &LostMajority{LastIndex: n.raft.LastIndex()}
+	lost := &LostMajority{IsHalf: 2*len(ids) == len(n.otherVoters())+1, LastIndex: n.raft.LastIndex()}
 	for _, id := range ids {
 		node, _ := splitServerID(id)
 		lost.Nodes = append(lost.Nodes, node)
-	}
-	if len(ids) < majorityOf(len(n.otherVoters())+1) {
-		lost.Nonvoters = n.nonvoters()
 	}
 	var l raft.Log
 	if err := n.logs.GetLog(lost.LastIndex, &l); err == nil {

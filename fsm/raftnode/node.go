@@ -72,7 +72,7 @@ func Open(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.link = newLink(cfg.Transport, newBallots(n.otherVoters, cfg.ElectionTimeout, cfg.Logger), cfg.PeerAddr, time.Now)
-	n.link.ballots.nonvoters = n.nonvoters
+	n.link.ballots.isCurrent = n.hasCurrentVoters
 	n.link.stop, n.link.leads = n.stop, n.leadsTo
 	n.link.turn, n.link.campaigns = n.turn, n.campaigns
 	n.link.outranksRival = n.outranksRival

@@ -37,8 +37,7 @@ func TestOneOfTwoVotersIsWiped(t *testing.T) {
 		c := startCluster(t, nil)
 		lead := c.leader(t)
 		wiped, removed := (lead+1)%3, (lead+2)%3
-		third := Server{ID: c.configs[removed].NodeID, Incarnation: c.configs[removed].Incarnation}
-		if err := c.nodes[lead].RemoveServer(third); err != nil {
+		if err := c.nodes[lead].RemoveServer(c.server(removed)); err != nil {
 			t.Fatal(err)
 		}
 		c.close(t, removed)
