@@ -24,7 +24,7 @@ import (
 //
 // The candidate's configuration can be outdated or uncommitted too. Exactly half of its voters can be a majority of a
 // configuration with one voter more or less. So half of the voters already count as a lost majority, unless the
-// candidate knows that no other configuration was in use.
+// candidate is one of two voters and knows that no other configuration was in use.
 type ballots struct {
 	voters    func() []raft.ServerID // the other voters of the latest configuration
 	isCurrent func() bool            // no other configuration than the latest can be in use (Node.hasCurrentVoters)
@@ -54,8 +54,8 @@ type round struct {
 	granted map[raft.ServerID]bool
 	// strangers are those in whose place another node has granted
 	strangers map[raft.ServerID]bool
-	// counted maps those whose stranger's vote has counted to that stranger
-	counted map[raft.ServerID]raft.ServerID
+	// partner is the stranger whose vote has counted for the only other voter
+	partner raft.ServerID
 	changed chan struct{} // closed and replaced at each answer
 }
 
@@ -86,7 +86,9 @@ func (b *ballots) counts(pre bool, term uint64, asked raft.ServerID, answered []
 			return false
 		}
 		if all {
-			r.counted[asked] = raft.ServerID(answered)
+			if b.areTwoVoters() {
+				r.partner = raft.ServerID(answered)
+			}
 			return true
 		}
 		if !refused {
@@ -110,13 +112,15 @@ func (b *ballots) counts(pre bool, term uint64, asked raft.ServerID, answered []
 	}
 }
 
-// hasVotedFor reports whether a stranger's vote has counted in place of the asked server in the election of a term.
-func (b *ballots) hasVotedFor(stranger, asked raft.ServerID, term uint64) bool {
+// isPartner reports whether a stranger has elected this node for a term in place of the only other voter.
+func (b *ballots) isPartner(stranger raft.ServerID, term uint64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r := b.rounds[0]
-	return r != nil && r.term == term && r.counted[asked] == stranger
+	return r != nil && r.term == term && r.partner == stranger && b.areTwoVoters()
 }
+
+func (b *ballots) areTwoVoters() bool { return len(b.voters()) == 1 }
 
 func (b *ballots) round(pre bool, term uint64) *round {
 	i := 0
@@ -130,7 +134,6 @@ func (b *ballots) round(pre bool, term uint64) *round {
 		term:      term,
 		granted:   map[raft.ServerID]bool{},
 		strangers: map[raft.ServerID]bool{},
-		counted:   map[raft.ServerID]raft.ServerID{},
 		changed:   make(chan struct{}),
 	}
 	return b.rounds[i]
@@ -141,14 +144,13 @@ func (b *ballots) round(pre bool, term uint64) *round {
 func (b *ballots) majorityLost(r *round) bool {
 	b.lost = nil
 	strangers, voters := len(r.strangers), len(b.voters())+1
-	isHalf := 2*strangers == voters
-	if 2*strangers < voters || isHalf && b.isCurrent() {
+	if 2*strangers < voters || b.areTwoVoters() && b.isCurrent() {
 		return false
 	}
 	b.lost = slices.Sorted(maps.Keys(r.strangers))
 	if now := b.now(); now.Sub(b.warned) >= ballotRepeat {
 		b.warned = now
-		if isHalf {
+		if 2*strangers == voters {
 			b.logger.Warn("half of the voters have lost their data, so this node does not lead: another node may hold "+
 				"newer acknowledged messages", "lost", b.lost)
 		} else {

@@ -100,6 +100,7 @@ func TestWipedNodeDoesNotVoteForALaggard(t *testing.T) {
 		}
 		c.close(t, lead)
 		c.close(t, wiped)
+		former := c.server(wiped)
 		c.wipe(t, wiped, "new")
 		c.reopen(t, wiped)
 		c.reopen(t, late)
@@ -118,6 +119,13 @@ func TestWipedNodeDoesNotVoteForALaggard(t *testing.T) {
 		c.reopen(t, lead)
 		if got := c.leader(t); got != lead {
 			t.Fatalf("n%d leads", got+1)
+		}
+		// The wiped node gets the log as a new member.
+		if err := c.nodes[lead].RemoveServer(former); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.nodes[lead].AddNonvoter(c.server(wiped)); err != nil {
+			t.Fatal(err)
 		}
 		eventually(t, "the entry is everywhere", func() bool {
 			for _, f := range c.fsms {

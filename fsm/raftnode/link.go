@@ -205,8 +205,8 @@ func (l *link) AppendEntries(
 // that node's copy of an entry twice.
 //
 // It also refuses the answer of a member that was wiped. That node has forgotten its term, so it would follow a leader
-// that its former self has helped to depose. The exception is a wiped node whose vote has counted for this leader:
-// all voters have granted that vote, so none of them was in a newer term.
+// that its former self has helped to depose. And its former data may come back, and elect a node without these entries.
+// The exception is the second of two voters, once it has elected this leader: each majority includes this leader then.
 func (l *link) checkAnswerer(asked raft.ServerID, at raft.ServerAddress, answered raft.ServerID, term uint64) error {
 	if answered == "" || answered == asked {
 		return nil
@@ -215,7 +215,7 @@ func (l *link) checkAnswerer(asked raft.ServerID, at raft.ServerAddress, answere
 	if got, _ := splitServerID(answered); got != want {
 		return fmt.Errorf("raftnode: node %s answers at %s, the address of node %s", got, at, want)
 	}
-	if !l.ballots.hasVotedFor(answered, asked, term) {
+	if !l.ballots.isPartner(answered, term) {
 		return fmt.Errorf("raftnode: node %s has lost its data, so it counts again only as a new member", want)
 	}
 	return nil

@@ -88,9 +88,7 @@ func (n *Node) hasCurrentVoters() bool {
 
 // LostMajority describes why this node cannot lead although it has the newest remaining log.
 type LostMajority struct {
-	Nodes []string // the voters that came back without their data
-	// IsHalf means that Nodes are no majority of the voters that this node knows, but exactly half of them.
-	IsHalf bool
+	Nodes []string // at least half of the voters, which came back without their data
 	// LastIndex is the last entry of this node, stored at LastTime. Messages acknowledged later are
 	// lost.
 	LastIndex uint64
@@ -106,7 +104,7 @@ func (n *Node) LostMajority() *LostMajority {
 	if len(ids) == 0 {
 		return nil
 	}
-	lost := &LostMajority{IsHalf: 2*len(ids) == len(n.otherVoters())+1, LastIndex: n.raft.LastIndex()}
+	lost := &LostMajority{LastIndex: n.raft.LastIndex()}
 	for _, id := range ids {
 		node, _ := splitServerID(id)
 		lost.Nodes = append(lost.Nodes, node)

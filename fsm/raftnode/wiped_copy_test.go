@@ -30,6 +30,28 @@ func TestWipedNodeCommitsNothingForItsFormerSelf(t *testing.T) {
 	})
 }
 
+// The empty node may only lack its mount. Its former data would then elect the node that is down.
+func TestWipedNodeCommitsNothingAfterItHasVoted(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, nil)
+		for i := range c.nodes {
+			c.close(t, i)
+		}
+		const wiped = 2
+		c.wipe(t, wiped, "new")
+		for i := range c.nodes {
+			c.reopen(t, i)
+		}
+		lead := c.leader(t)
+		time.Sleep(time.Minute)
+		c.close(t, 1-lead)
+		if err := write(c.nodes[lead], "unsafe"); err == nil {
+			t.Error("an entry is committed with the copy of a wiped node")
+		}
+	})
+}
+
 // Two voters have no majority without the wiped node, so its copies must count once it has voted for the leader.
 func TestOneOfTwoVotersIsWiped(t *testing.T) {
 	t.Parallel()

@@ -310,18 +310,11 @@ func (o *Service) NoClusterText() string {
 
 // lostMajorityText describes which messages may be lost, and what an operator must decide.
 func lostMajorityText(lost *raftnode.LostMajority) string {
-	nodes, since := strings.Join(lost.Nodes, " and "), lost.LastTime.UTC().Format(time.RFC3339)
-	if lost.IsHalf {
-		return fmt.Sprintf("%s came back without data, which is half of the voters that this node knows: another node "+
-			"may hold messages that were acknowledged after %s (entry %d, the last one here), so this node does not "+
-			"lead by itself. Start all other nodes. If they elect no leader: stop all nodes, run raftmq cluster "+
-			"recover on the data folder with the most recent Raft log, and start that node", nodes, since,
-			lost.LastIndex)
-	}
-	return fmt.Sprintf("%s came back without data, and they were a majority: messages that were acknowledged after %s "+
-		"(entry %d, the last one here) may be lost, so this node does not lead by itself. If their data can be "+
-		"brought back, stop them and restore it. If not: stop all nodes, run raftmq cluster recover on this node's "+
-		"data folder, and start the nodes again", nodes, since, lost.LastIndex)
+	return fmt.Sprintf("%s came back without data, which is at least half of the voters that this node knows: "+
+		"messages that were acknowledged after %s (entry %d, the last one here) may be missing here, so this node "+
+		"does not lead by itself. Start all other nodes, and bring the missing data back if you can. If they elect no "+
+		"leader: stop all nodes, run raftmq cluster recover on the data folder with the most recent Raft log, and "+
+		"start that node", strings.Join(lost.Nodes, " and "), lost.LastTime.UTC().Format(time.RFC3339), lost.LastIndex)
 }
 
 // storeHealth fills in the status of scrub and repair.

@@ -46,7 +46,7 @@ func TestOneOfTwoVotersIsWipedBesideANonvoter(t *testing.T) {
 	wipe("n1")
 	start("n1")
 	start("n2")
-	eventually(t, survivor.output("cluster status"), "n1 came back without data, which is half of the voters")
+	eventually(t, survivor.output("cluster status"), "n1 came back without data, which is at least half")
 
 	kill("n1")
 	kill("n2")
