@@ -65,8 +65,14 @@ public final class Main {
             }
             tests.keySet().retainAll(names);
         }
-        // Clients leave threads behind that are no daemons.
-        System.exit(run(tests, nameServers, move, limit) ? 0 : 1);
+        boolean good = false;
+        try {
+            good = run(tests, nameServers, move, limit);
+        } catch (Exception | AssertionError e) {
+            e.printStackTrace();
+        }
+        // Clients leave threads behind that are no daemons, so an exception alone would not end the process.
+        System.exit(good ? 0 : 1);
     }
 
     /**
@@ -75,6 +81,7 @@ public final class Main {
      */
     private static void warmUp(String nameServers) throws Exception {
         Kit k = new Kit("warm-up", nameServers, new Phase(true, 1));
+        k.awaitFurtherGroup();
         String topic = k.topic("t", 1);
         var producer = k.producer();
         k.acknowledged(() -> producer.send(Kit.message(topic, "T", "first")));
