@@ -56,7 +56,14 @@ public final class Forwarding {
     }
 
     public static void main(String[] args) throws Exception {
-        Runtime.getRuntime().halt(new Forwarding().run(args) ? 0 : 1);
+        boolean good = false;
+        try {
+            good = new Forwarding().run(args);
+        } catch (Exception | AssertionError e) {
+            e.printStackTrace();
+        }
+        // Clients leave threads behind that are no daemons, so an exception alone would not end the process.
+        Runtime.getRuntime().halt(good ? 0 : 1);
     }
 
     private boolean run(String[] args) throws Exception {
