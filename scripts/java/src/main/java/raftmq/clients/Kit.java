@@ -216,34 +216,12 @@ final class Kit {
         }
     }
 
-    private static final int TOPIC_NOT_EXIST = 17;
-
     /** Where topics are in a cluster of two broker groups: "further" or "spread". It is empty with one group. */
     static final String PLACEMENT = System.getProperty("raftmq.placement", "");
 
     /** The address that routes name as broker 0, of the further broker group if there is one. */
     String leader(DefaultMQAdminExt a) throws Exception {
         return PLACEMENT.isEmpty() ? homeLeader(a) : leaderOf(a, "raftmq-b");
-    }
-
-    /** Waits until routes name the further broker group. They do so a moment after that group has joined. */
-    void awaitFurtherGroup() throws Exception {
-        if (PLACEMENT.isEmpty()) {
-            return;
-        }
-        DefaultMQAdminExt a = admin();
-        await("the route of the further broker group", LONG, () -> {
-            try {
-                return leader(a) != null;
-            } catch (MQClientException e) {
-                if (e.getResponseCode() != TOPIC_NOT_EXIST) {
-                    throw e;
-                }
-                return false;
-            } catch (RemotingException e) { // A new JVM on a busy machine can miss the timeout of its first request.
-                return false;
-            }
-        });
     }
 
     String homeLeader(DefaultMQAdminExt a) throws Exception {

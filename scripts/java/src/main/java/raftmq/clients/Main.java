@@ -81,7 +81,6 @@ public final class Main {
      */
     private static void warmUp(String nameServers) throws Exception {
         Kit k = new Kit("warm-up", nameServers, new Phase(true, 1));
-        k.awaitFurtherGroup();
         String topic = k.topic("t", 1);
         var producer = k.producer();
         k.acknowledged(() -> producer.send(Kit.message(topic, "T", "first")));
