@@ -63,6 +63,11 @@ func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payl
 // NotifyAlive admits a node, or returns why not.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	m, _, err := member(n)
+	if err == nil && d.t.isPredecessor(m) {
+		// memberlist refutes outdated tags of this node only if they are admitted, and it never stores them. Without
+		// the refutation, the members that have those tags would ignore the present tags, whose number is lower.
+		return nil
+	}
 	if err == nil {
 		err = d.t.checkProof(n, m) // a member of that name stays as it is
 	}

@@ -58,6 +58,14 @@ func (t *table) noteSuccessor(m Member) {
 	}
 }
 
+// isPredecessor reports whether m describes this node as it was before a recovery or a restore. That process runs no
+// more, because this node has its address, but other broker groups still tell of it.
+func (t *table) isPredecessor(m Member) bool {
+	own := t.self()
+	return m.NodeID == own.NodeID && m.GossipAddr == own.GossipAddr && m.ClusterID != own.ClusterID &&
+		clusterid.Related(m.ClusterID, own.ClusterID) && !clusterid.Succeeds(m.ClusterID, own.ClusterID)
+}
+
 // otherID returns the error about a node whose cluster has this one's name and another id.
 func otherID(m Member, own string) error {
 	why := "they were bootstrapped separately"

@@ -1,9 +1,11 @@
 package membership
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"testing"
+	"time"
 
 	"raftmq/scripts/testkit"
 
@@ -65,9 +67,72 @@ func TestPredecessorAtOwnAddressIsNotReported(t *testing.T) {
 		meta, _ := encodeTags(generation("n1", "c"), false)
 		for want, port := range []uint16{own.Port(), own.Port() + 1} {
 			former := &memberlist.Node{Name: "n1", Addr: own.Addr().AsSlice(), Port: port, Meta: meta}
-			if err := (delegate{n1.table}).NotifyAlive(former); err == nil || len(n1.Refused()) != want {
+			err := (delegate{n1.table}).NotifyAlive(former)
+			if elsewhere := port != own.Port(); (err != nil) != elsewhere || len(n1.Refused()) != want {
 				t.Errorf("at port %d: %v, and the refused nodes are %+v", port, err, n1.Refused())
 			}
+		}
+	})
+}
+
+// restartQuickly runs a node of a further broker group, and starts it again at the same address with another cluster id
+// before any member suspects it. The home node still has its earlier tags then, with a higher number of memberlist.
+func restartQuickly(t *testing.T, idBefore, idAfter string) (home, restarted *Membership) {
+	t.Helper()
+	further := func(clusterID string) Tags {
+		node := generation("n2", clusterID)
+		node.BrokerGroup, node.HomeGroup, node.HomeID, node.LeaderTerm = "b", "g", "h", 1
+		return node
+	}
+	home, _ = open(t, generation("n1", "h"))
+	before, _ := open(t, further(idBefore))
+	before.KeepJoining([]string{addr(home)})
+	for term := uint64(2); term <= 5; term++ {
+		if err := before.UpdateTags(func(node *Tags) { node.LeaderTerm = term }); err != nil {
+			t.Fatal(err)
+		}
+		wantLeader(t, home, idBefore, term)
+	}
+	time.Sleep(2 * spreadTimeout) // Otherwise Close waits for the tags, and the home node notices that pause.
+	if err := before.Close(); err != nil {
+		t.Fatal(err)
+	}
+	restarted, _ = open(t, further(idAfter), func(c *Config) { c.BindAddr = addr(before) })
+	restarted.KeepJoining([]string{addr(home)})
+	return home, restarted
+}
+
+func wantLeader(t *testing.T, m *Membership, clusterID string, term uint64) {
+	t.Helper()
+	within(t, fmt.Sprintf("%s sees a leader of %s in term %d", m.nodeID, clusterID, term), func() (bool, string) {
+		leader, _ := m.Leader("b")
+		return leader.ClusterID == clusterID && leader.LeaderTerm == term, fmt.Sprintf("%+v", leader)
+	})
+}
+
+// A script can recover a node within a second. The other broker groups must route to the new generation all the same.
+func TestQuickRecoveryReachesOtherBrokerGroups(t *testing.T) {
+	for _, idBefore := range []string{"c", "c-2-a"} {
+		t.Run(idBefore, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
+				home, _ := restartQuickly(t, idBefore, "c-2-b")
+				wantLeader(t, home, "c-2-b", 1)
+			})
+		})
+	}
+}
+
+// A node that starts with the data folder of a replaced generation must end, and must not take the successor's place.
+func TestQuickStartOfReplacedGeneration(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		home, replaced := restartQuickly(t, "c-2-a", "c")
+		within(t, "it meets its successor", func() (bool, string) {
+			_, met := replaced.Successor()
+			return met, ""
+		})
+		time.Sleep(20 * beat)
+		if seen, _ := home.Member("n2"); seen.ClusterID != "c-2-a" {
+			t.Errorf("the home node has the tags %+v", seen.Tags)
 		}
 	})
 }

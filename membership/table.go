@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"raftmq/fsm/clusterid"
-
 	"github.com/hashicorp/go-hclog"
 )
 
@@ -260,14 +258,12 @@ const logAgain = 30 * time.Second
 
 // refuse logs a refusal and hands it to OnRefused, unless that was done a short while ago.
 func (t *table) refuse(r refusal) {
+	if t.isPredecessor(r.member) {
+		return // The advice for that node would empty this node.
+	}
 	now := time.Now()
 	key := r.member.NodeID + "\x00" + r.member.GossipAddr + "\x00" + r.member.ClusterName + "\x00" + r.member.ClusterID
 	t.mu.Lock()
-	if m, own := &r.member, &t.mu.self; m.NodeID == own.NodeID && m.GossipAddr == own.GossipAddr &&
-		clusterid.Succeeds(own.ClusterID, m.ClusterID) {
-		t.mu.Unlock()
-		return // This node's predecessor runs no more, but other broker groups still tell of it.
-	}
 	known := t.mu.reported[key]
 	if known != nil && now.Sub(known.logged) < logAgain {
 		known.refusal, known.last = r, now
