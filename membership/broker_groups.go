@@ -37,8 +37,23 @@ func checkHome(m, own Member) error {
 func (m *Membership) Leader(brokerGroup string) (Tags, bool) {
 	m.table.mu.Lock()
 	defer m.table.mu.Unlock()
+	m.table.reconsiderLeaderLocked(brokerGroup)
 	leader, known := m.table.mu.leaders[brokerGroup]
 	return leader, known
+}
+
+// reconsiderLeaderLocked looks for a living leader if the noted leader leads no more. Two recoveries of a broker group
+// both have a leader. When the operator abandons one recovery, the leader of the other has no new tags to announce.
+func (t *table) reconsiderLeaderLocked(brokerGroup string) {
+	last := t.mu.leaders[brokerGroup]
+	if e := t.mu.others[last.NodeID]; e != nil && e.State == Alive && e.Tags == last {
+		return
+	}
+	for _, e := range t.mu.others {
+		if e.BrokerGroup == brokerGroup && e.State == Alive {
+			t.noteLeaderLocked(e.Tags)
+		}
+	}
 }
 
 // noteLeaderLocked keeps Leader up to date with the tags of a living node.

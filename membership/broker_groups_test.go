@@ -1,7 +1,11 @@
 package membership
 
 import (
+	"errors"
 	"testing"
+	"time"
+
+	"raftmq/scripts/testkit"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -59,4 +63,65 @@ func TestLeaderOfAnotherGroup(t *testing.T) {
 			t.Fatalf("after %+v, %s leads", step, got.NodeID)
 		}
 	}
+}
+
+// Two nodes of a broker group were recovered, and the operator keeps the node that announced its leadership first. The
+// tags of that node do not change, so nothing new is heard of it.
+func TestLeaderOfTheKeptRecovery(t *testing.T) {
+	for name, abandon := range map[string]func(*Membership) error{
+		"it stops": (*Membership).Close,
+		"it leaves": func(m *Membership) error {
+			return errors.Join(m.Leave(time.Minute), m.Close())
+		},
+		"it starts with an empty folder": func(m *Membership) error {
+			return m.UpdateTags(func(node *Tags) { node.ClusterID, node.LeaderTerm = "", 0 })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
+				home, _ := open(t, generation("n1", "h"))
+				var last *Membership
+				for _, node := range []Tags{furtherLeader("n2", "c-2-a"), furtherLeader("n3", "c-2-b")} {
+					last, _ = open(t, node)
+					last.KeepJoining([]string{addr(home)})
+					wantLeader(t, home, node.ClusterID, 1)
+				}
+				if err := abandon(last); err != nil {
+					t.Fatal(err)
+				}
+				wantLeader(t, home, "c-2-a", 1)
+			})
+		})
+	}
+}
+
+// A failed leader is not replaced by a node that leads only by its own outdated knowledge.
+func TestOutdatedLeaderDoesNotReplaceAFailedLeader(t *testing.T) {
+	for _, outdated := range []Tags{furtherLeader("n2", "c"), furtherLeader("n2", "c-2-a")} {
+		testkit.Bubble(t, func(t *testing.T) {
+			home, _ := open(t, generation("n1", "h"))
+			former, _ := open(t, outdated)
+			former.KeepJoining([]string{addr(home)})
+			wantLeader(t, home, outdated.ClusterID, 1)
+			newer := furtherLeader("n3", "c-2-a")
+			newer.LeaderTerm = 2
+			leader, _ := open(t, newer)
+			leader.KeepJoining([]string{addr(home)})
+			wantLeader(t, home, "c-2-a", 2)
+			if err := leader.Close(); err != nil {
+				t.Fatal(err)
+			}
+			wantView(t, home, "n1=alive n2=alive n3=failed")
+			if got, _ := home.Leader("b"); got.NodeID != "n3" {
+				t.Errorf("%s leads beside an outdated leader of %s", got.NodeID, outdated.ClusterID)
+			}
+		})
+	}
+}
+
+// furtherLeader returns the tags of a node that leads the broker group b in its first term.
+func furtherLeader(nodeID, clusterID string) Tags {
+	node := generation(nodeID, clusterID)
+	node.BrokerGroup, node.HomeGroup, node.HomeID, node.LeaderTerm = "b", "g", "h", 1
+	return node
 }

@@ -79,13 +79,8 @@ func TestPredecessorAtOwnAddressIsNotReported(t *testing.T) {
 // before any member suspects it. The home node still has its earlier tags then, with a higher number of memberlist.
 func restartQuickly(t *testing.T, idBefore, idAfter string) (home, restarted *Membership) {
 	t.Helper()
-	further := func(clusterID string) Tags {
-		node := generation("n2", clusterID)
-		node.BrokerGroup, node.HomeGroup, node.HomeID, node.LeaderTerm = "b", "g", "h", 1
-		return node
-	}
 	home, _ = open(t, generation("n1", "h"))
-	before, _ := open(t, further(idBefore))
+	before, _ := open(t, furtherLeader("n2", idBefore))
 	before.KeepJoining([]string{addr(home)})
 	for term := uint64(2); term <= 5; term++ {
 		if err := before.UpdateTags(func(node *Tags) { node.LeaderTerm = term }); err != nil {
@@ -97,7 +92,7 @@ func restartQuickly(t *testing.T, idBefore, idAfter string) (home, restarted *Me
 	if err := before.Close(); err != nil {
 		t.Fatal(err)
 	}
-	restarted, _ = open(t, further(idAfter), func(c *Config) { c.BindAddr = addr(before) })
+	restarted, _ = open(t, furtherLeader("n2", idAfter), func(c *Config) { c.BindAddr = addr(before) })
 	restarted.KeepJoining([]string{addr(home)})
 	return home, restarted
 }
