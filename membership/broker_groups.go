@@ -42,12 +42,15 @@ func (m *Membership) Leader(brokerGroup string) (Tags, bool) {
 	return leader, known
 }
 
-// reconsiderLeaderLocked looks for a living leader if the noted leader leads no more. Two recoveries of a broker group
-// both have a leader. When the operator abandons one recovery, the leader of the other has no new tags to announce.
+// reconsiderLeaderLocked looks for a living leader if no node with the noted leader's cluster id lives. Two recoveries
+// of a broker group both have a leader. When the operator abandons one recovery, the leader of the other recovery has
+// no new tags to announce. A recovery that only elects a leader keeps its clients.
 func (t *table) reconsiderLeaderLocked(brokerGroup string) {
 	last := t.mu.leaders[brokerGroup]
-	if e := t.mu.others[last.NodeID]; e != nil && e.State == Alive && e.Tags == last {
-		return
+	for _, e := range t.mu.others {
+		if e.BrokerGroup == brokerGroup && e.State == Alive && e.ClusterID == last.ClusterID {
+			return
+		}
 	}
 	for _, e := range t.mu.others {
 		if e.BrokerGroup == brokerGroup && e.State == Alive {

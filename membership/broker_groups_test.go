@@ -95,6 +95,41 @@ func TestLeaderOfTheKeptRecovery(t *testing.T) {
 	}
 }
 
+// An election in one of two recoveries must not send the clients to the other recovery, whose messages would be lost.
+func TestElectionDoesNotLeadToTheRivalRecovery(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		home, _ := open(t, generation("n1", "h"))
+		follower := furtherLeader("n3", "c-2-b")
+		follower.LeaderTerm = 0
+		var leader *Membership
+		for _, node := range []Tags{furtherLeader("n2", "c-2-a"), follower, furtherLeader("n4", "c-2-b")} {
+			leader, _ = open(t, node)
+			leader.KeepJoining([]string{addr(home)})
+			within(t, node.NodeID+" joins", func() (bool, string) {
+				_, known := home.Member(node.NodeID)
+				return known, view(home)
+			})
+		}
+		if err := leader.UpdateTags(func(node *Tags) { node.LeaderTerm = 0 }); err != nil {
+			t.Fatal(err)
+		}
+		within(t, "n4 steps down", func() (bool, string) {
+			seen, _ := home.Member("n4")
+			return seen.LeaderTerm == 0, ""
+		})
+		if got, _ := home.Leader("b"); got.NodeID != "n4" {
+			t.Errorf("%s leads after n4 has stepped down", got.NodeID)
+		}
+		if err := leader.Close(); err != nil {
+			t.Fatal(err)
+		}
+		wantView(t, home, "n1=alive n2=alive n3=alive n4=failed")
+		if got, _ := home.Leader("b"); got.NodeID != "n4" {
+			t.Errorf("%s leads after n4 has failed", got.NodeID)
+		}
+	})
+}
+
 // A failed leader is not replaced by a node that leads only by its own outdated knowledge.
 func TestOutdatedLeaderDoesNotReplaceAFailedLeader(t *testing.T) {
 	for _, outdated := range []Tags{furtherLeader("n2", "c"), furtherLeader("n2", "c-2-a")} {
