@@ -319,26 +319,55 @@ const spreadTimeout = 2 * time.Second
 // spreadTries bounds the tries for one change, since memberlist takes none from a node that has left.
 const spreadTries = 5
 
+// spreadRepeats is the number of probe intervals in which changed tags are announced again. memberlist sends them for
+// less than one interval, so a short cut of the network can lose them all. After a longer cut, the members suspect
+// this node, and its refutation carries the tags.
+const spreadRepeats = 5
+
 // spreadTags announces changed tags. It needs a goroutine, since memberlist's UpdateNode waits
 // until the tags have been sent often enough.
 func (m *Membership) spreadTags() {
+	repeats := 0
 	for {
+		var repeat <-chan time.Time
+		if repeats > 0 {
+			repeat = time.After(m.cfg.ProbeInterval)
+		}
 		select {
 		case <-m.ctx.Done():
 			return
 		case <-m.wakeSpread:
-			// After Close nothing is sent, so each further try would delay Close by the whole timeout.
-			for try := 0; try < spreadTries && m.ctx.Err() == nil; try++ {
-				if err := m.list.UpdateNode(spreadTimeout); err != nil {
-					m.logger.Debug("other members have not confirmed this node's new tags yet", "error", err)
-				}
-				// memberlist drops an update in silence if it refutes a suspicion at the same moment.
-				if m.table.isAnnounced() {
-					break
-				}
-			}
+			m.announceChange()
+			repeats = spreadRepeats
+		case <-repeat:
+			m.announceAgain()
+			repeats--
 		}
 	}
+}
+
+func (m *Membership) announceChange() {
+	// After Close nothing is sent, so each further try would delay Close by the whole timeout.
+	for try := 0; try < spreadTries && m.ctx.Err() == nil; try++ {
+		if err := m.list.UpdateNode(spreadTimeout); err != nil {
+			m.logger.Debug("other members have not confirmed this node's new tags yet", "error", err)
+		}
+		// memberlist drops an update in silence if it refutes a suspicion at the same moment.
+		if m.table.isAnnounced() {
+			return
+		}
+	}
+}
+
+// announceAgain queues the present tags. It does not wait until they are sent, because that wait would delay Close.
+func (m *Membership) announceAgain() {
+	m.mu.Lock()
+	left := m.mu.left
+	m.mu.Unlock()
+	if left {
+		return // Leave waits for its own announcement, and another announcement would end that wait.
+	}
+	_ = m.list.UpdateNode(time.Nanosecond) // The only error is the timeout.
 }
 
 // Leave sends the leave message, so that the other members list this node as left and not as

@@ -483,6 +483,33 @@ func TestCloseWhileTagsSpread(t *testing.T) {
 	})
 }
 
+// A leader refuses messages as long as a follower's tags say that its disk is full.
+func TestTagsThatChangeDuringAShortCutArriveSoonAfterIt(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		a, b, c := three(t)
+		port, _ := memoryPorts.Load(addr(c))
+		mute := &port.(*memoryPort).mute
+		for round := range 40 {
+			full, cut := round%2 == 0, time.Duration(1+round/10)*beat
+			mute.Store(true)
+			if err := c.UpdateTags(func(tags *Tags) { tags.DiskFull = full }); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(cut)
+			mute.Store(false)
+			time.Sleep(2 * beat)
+			for _, m := range []*Membership{a, b} {
+				if seen, _ := m.Member("n3"); seen.DiskFull != full {
+					t.Fatalf("round %d: %s has the earlier tags two probe intervals after a cut of %s", round, m.nodeID,
+						cut)
+				}
+			}
+			time.Sleep(20 * beat) // The next round begins when gossip is quiet.
+		}
+	})
+}
+
 func TestOpenErrors(t *testing.T) {
 	t.Parallel()
 	a, _ := open(t, tags("n1"))

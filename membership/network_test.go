@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,6 +36,7 @@ type memoryPort struct {
 	net.Listener
 	packets chan *memberlist.Packet
 	streams chan net.Conn
+	mute    atomic.Bool // the packets that this port sends are lost
 }
 
 func (p *memoryPort) accept(ctx context.Context) {
@@ -52,7 +54,7 @@ func (p *memoryPort) accept(ctx context.Context) {
 }
 
 func (p *memoryPort) WriteTo(b []byte, address string) (time.Time, error) {
-	if to, ok := memoryPorts.Load(address); ok {
+	if to, ok := memoryPorts.Load(address); ok && !p.mute.Load() {
 		packet := &memberlist.Packet{Buf: slices.Clone(b), From: p.Addr(), Timestamp: time.Now()}
 		select {
 		case to.(*memoryPort).packets <- packet:
