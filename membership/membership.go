@@ -320,8 +320,8 @@ const spreadTimeout = 2 * time.Second
 const spreadTries = 5
 
 // spreadRepeats is the number of probe intervals in which changed tags are announced again. memberlist sends them for
-// less than one interval, so a short cut of the network can lose them all. After a longer cut, the members suspect
-// this node, and its refutation carries the tags.
+// less than one interval, so a short cut of the network can lose them all. A longer cut makes the members declare
+// this node failed, and they get its tags when it joins again.
 const spreadRepeats = 5
 
 // spreadTags announces changed tags. It needs a goroutine, since memberlist's UpdateNode waits
