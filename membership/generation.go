@@ -66,18 +66,22 @@ func (t *table) isPredecessor(m Member) bool {
 		clusterid.Related(m.ClusterID, own.ClusterID) && !clusterid.Succeeds(m.ClusterID, own.ClusterID)
 }
 
+// recoveryPage is the page of the manual that says how to save the messages that only a refused node has.
+const recoveryPage = "docs/operations/quorum-loss.md"
+
 // otherID returns the error about a node whose cluster has this one's name and another id.
 func otherID(m Member, own string) error {
 	why := "they were bootstrapped separately"
 	switch {
 	case clusterid.Succeeds(own, m.ClusterID):
 		why = "this cluster has replaced that one (raftmq cluster recover or restore), and what that node still " +
-			"accepts never arrives here: stop it, and start it with an empty data folder"
+			"accepts never arrives here: stop it, move its data folder aside, and start it with an empty data " +
+			"folder (see " + recoveryPage + ")"
 	case clusterid.Succeeds(m.ClusterID, own):
 		why = "that node says that its cluster has replaced this one (raftmq cluster recover or restore)"
 	case clusterid.Related(m.ClusterID, own):
-		why = "both were recovered or restored from the same cluster, and each accepts messages: keep one, and " +
-			"start the nodes of the other with empty data folders"
+		why = "both were recovered or restored from the same cluster, and each accepts messages: stop the nodes " +
+			"of one cluster, keep their data folders, and follow " + recoveryPage + "#two-nodes-were-recovered"
 	}
 	return fmt.Errorf("%w: node %s at %s belongs to a cluster with the same name %q but the id %s, this node's "+
 		"is %s; %s", ErrOtherCluster, m.NodeID, m.GossipAddr, m.ClusterName, m.ClusterID, own, why)

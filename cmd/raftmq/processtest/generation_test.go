@@ -200,7 +200,7 @@ func TestRecoveryOfTwoSurvivors(t *testing.T) {
 		s.servers[i].ready(s.ports[i])
 	}
 	status := shell{t, s.addr(2)}.output("cluster status")
-	eventually(t, status, "n2 at .* is not let in: .* both were recovered")
+	eventually(t, status, "n2 at .* is not let in: .* both were recovered.* keep their data folders.*quorum-loss.md")
 	s.send(2, "b")
 	s.expectAll(2)
 
