@@ -181,8 +181,8 @@ func (t *Transfer) checkNewest() error {
 		return nil
 	}
 	return &conflict{text: fmt.Sprintf("cluster %s has replaced this one in %s, so a restore takes this cluster's "+
-		"restore points only with --point. Stop the cluster that you give up, and delete its data folders. If you "+
-		"keep this cluster, then run: %s", newest, t.To.Where(""), t.Remedy)}
+		"restore points only with --point. Stop the cluster that you give up, and move its data folders aside. If "+
+		"you keep this cluster, then run: %s", newest, t.To.Where(""), t.Remedy)}
 }
 
 // owner returns whose a target without points is, or nothing if the target is new. The result is the backup of an

@@ -52,7 +52,8 @@ func recoverBeside(t *testing.T, released string) {
 		st, err := former[0].Status(t.Context())
 		out, _ = exec.Command(serverBin(t), "cluster", "status", "--name-servers", addresses).CombinedOutput()
 		return err == nil && st.LeaderID != "" && strings.Contains(string(out), "this cluster has replaced that one") &&
-			strings.Contains(string(out), "n1: belongs to cluster")
+			strings.Contains(string(out), "n1: belongs to cluster") &&
+			strings.Contains(string(out), "keep their data folders")
 	})
 
 	must(left.Kill())
