@@ -65,7 +65,8 @@ type Reset struct {
 	Forward bool `json:"forward,omitempty"`
 	// Running says that consumers pull the topic now. They may be ahead of From, so even a reset to From moves them.
 	Running bool `json:"running,omitempty"`
-	// Applied is false for a plan. Notified is how many running consumers continue at the new offsets within 60 s.
+	// Applied is false for a plan, and for a reset without a known effect. Notified is how many running consumers
+	// continue at the new offsets within 60 s.
 	Applied  bool `json:"applied"`
 	Notified int  `json:"notified"`
 
@@ -88,7 +89,8 @@ func (r *Reset) Narrow(broker string, one bool) error {
 	return nil
 }
 
-// Changes reports whether the reset may move the consumer group in any queue.
+// Changes reports whether the reset changes a stored offset, or may move a consumer that is known to run. It only
+// describes the reset. A disconnected consumer has a position that no node knows, so every reset must be applied.
 func (r *Reset) Changes() bool {
 	return r.Running ||
 		slices.ContainsFunc(r.Queues, func(q ResetQueue) bool { return q.From != q.To || q.Unset || q.Repeated > 0 })
@@ -340,6 +342,7 @@ func (svc OffsetService) ApplyReset(ctx context.Context, r *Reset) error {
 		}
 		r.Notified = max(r.Notified, answer.Notified)
 	}
-	r.Applied = true
+	r.Running = r.Running || r.Notified > 0 // Consumers may have connected since the plan.
+	r.Applied = r.Changes()
 	return nil
 }

@@ -104,7 +104,7 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 	if doubt != "" && question.Action != "" && (o.dryRun || !cli.WillAsk(cmd)) {
 		cmd.PrintErrln("raftmq: " + doubt)
 	}
-	if !o.dryRun && r.Changes() {
+	if !o.dryRun {
 		if err := o.flags.Put(cmd, question); err != nil {
 			return err
 		}
@@ -118,7 +118,21 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 	if o.asJSON {
 		return result.WriteJSON(cmd.OutOrStdout(), r)
 	}
-	return writeReset(cmd.OutOrStdout(), r)
+	if err := writeReset(cmd.OutOrStdout(), r); err != nil {
+		return err
+	}
+	if !r.Changes() {
+		cmd.PrintErrln("raftmq: " + disconnectedNote(o.dryRun))
+	}
+	return nil
+}
+
+// disconnectedNote explains the effect of a reset that changes no stored offset.
+func disconnectedNote(dryRun bool) string {
+	if dryRun {
+		return "the reset would still move a disconnected push consumer to these offsets"
+	}
+	return "a disconnected push consumer continues at these offsets when it returns"
 }
 
 // target reads the flags.

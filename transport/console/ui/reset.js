@@ -56,10 +56,9 @@ export function resetOffsets({group, queues}) {
 
   /** @param {Reset | null} answer */
   function show(answer) {
-    plan = answer?.running || answer?.queues.some(q => q.unset || q.repeated || change(q) !== 0n) ? answer : null;
+    plan = answer;
     button.textContent = plan ? t('Apply reset') : t('Preview');
-    update(preview,
-      plan ? describe(plan) : answer && notice('', t('Nothing changes: the consumer group is there already.')));
+    update(preview, plan && describe(plan));
   }
 }
 
@@ -84,7 +83,8 @@ function describe({queues, running}) {
     notice('warn', [
       repeated > 0n && counted(repeated, '{n} message will be consumed again.', '{n} messages will be consumed again.'),
       skipped > 0n && counted(skipped, '{n} message will be skipped.', '{n} messages will be skipped.'),
-      running && t('Running consumers may be ahead of their stored offsets.'),
+      running ? t('Running consumers may be ahead of their stored offsets.') :
+        t('A disconnected push consumer continues at these offsets when it returns.'),
       queues.some(q => q.unset) && t('The consumer group gets offsets in queues where it has none yet.'),
       queues.some(q => q.limited) && t('* is the nearest offset that the queue has.'),
     ].filter(Boolean).join(' ')),
@@ -99,7 +99,6 @@ function describe({queues, running}) {
 async function apply(path, {topic, queues, forward}) {
   /** @type {Reset} */
   const done = await post(path, {topic, forward, queues: queues.map(({broker, queue, to}) => ({broker, queue, to}))});
-  if (!done.applied) return t('Nothing was changed: the consumer group is there already.');
   return [t('The offsets in {topic} were reset.', {topic}), ' ', done.notified > 0 &&
     counted(done.notified, '{n} consumer resumes there within 60 s.', '{n} consumers resume there within 60 s.')];
 }
