@@ -66,9 +66,6 @@ func (t *table) isPredecessor(m Member) bool {
 		clusterid.Related(m.ClusterID, own.ClusterID) && !clusterid.Succeeds(m.ClusterID, own.ClusterID)
 }
 
-// recoveryPage is the page of the manual that says how to save the messages that only a refused node has.
-const recoveryPage = "docs/operations/quorum-loss.md"
-
 // otherID returns the error about a node whose cluster has this one's name and another id.
 func otherID(m Member, own string) error {
 	why := "they were bootstrapped separately"
@@ -76,12 +73,12 @@ func otherID(m Member, own string) error {
 	case clusterid.Succeeds(own, m.ClusterID):
 		why = "this cluster has replaced that one (raftmq cluster recover or restore), and what that node still " +
 			"accepts never arrives here: stop it, move its data folder aside, and start it with an empty data " +
-			"folder (see " + recoveryPage + ")"
+			"folder (see " + clusterid.RecoveryPage + ")"
 	case clusterid.Succeeds(m.ClusterID, own):
 		why = "that node says that its cluster has replaced this one (raftmq cluster recover or restore)"
 	case clusterid.Related(m.ClusterID, own):
-		why = "both were recovered or restored from the same cluster, and each accepts messages: stop the nodes " +
-			"of one cluster, keep their data folders, and follow " + recoveryPage + "#two-nodes-were-recovered"
+		why = "both were recovered or restored from the same cluster, and each accepts messages: " +
+			clusterid.RivalsAdvice
 	}
 	return fmt.Errorf("%w: node %s at %s belongs to a cluster with the same name %q but the id %s, this node's "+
 		"is %s; %s", ErrOtherCluster, m.NodeID, m.GossipAddr, m.ClusterName, m.ClusterID, own, why)

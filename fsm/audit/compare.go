@@ -196,8 +196,8 @@ func (v *verdict) advice() string {
 		return unchanged + "start " + strings.Join(v.result.Unasked, " and ") + ", then the majority decides"
 	}
 	return unchanged + "stop the writers, compare the folders (raftmq store compare) and make the node whose data " +
-		"you keep the leader (raftmq cluster transfer); then start the others, one at a time, with empty data " +
-		"folders until a majority agrees"
+		"you keep the leader (raftmq cluster transfer); then, one node at a time, move the data folder of another " +
+		"node aside and start that node again, until a majority agrees"
 }
 
 // largest is the group with most voters; majority: more than half of all.

@@ -81,9 +81,8 @@ func writeNodeRemarks(b *strings.Builder, n Node, leader *Status) {
 	case leader != nil && s.BrokerGroupID != leader.BrokerGroupID &&
 		clusterid.Related(s.BrokerGroupID, leader.BrokerGroupID):
 		fmt.Fprintf(b, "%s: belongs to cluster %s, and %s to %s: they have parted by a recovery or a restore, and "+
-			"neither gets the other's messages; stop the nodes of the one that you give up, keep their data "+
-			"folders, and follow docs/operations/quorum-loss.md#two-nodes-were-recovered\n",
-			s.NodeID, s.BrokerGroupID, leader.NodeID, leader.BrokerGroupID)
+			"neither gets the other's messages; %s\n",
+			s.NodeID, s.BrokerGroupID, leader.NodeID, leader.BrokerGroupID, clusterid.RivalsAdvice)
 		return
 	case !member && s.NeverVotes && !s.inCluster() && s.Problem != "": // Its own problem says what it waits for.
 	case !member:

@@ -10,6 +10,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/fsm/clusterid"
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/raftnode"
 
@@ -82,7 +83,7 @@ func recoverNode(out io.Writer, dir datadir.Dir, raftDir string, yes, rolledBack
 	if !yes {
 		fmt.Fprintf(out, "\nWith --yes %s becomes the only member, and all of its log counts as committed. What "+
 			"only %s held is lost.\n"+
-			"They are refused with the data that they have: wipe them, and they join as newcomers.\n"+
+			"They are refused with the data that they have, and join as new members from empty data folders.\n"+
 			"Nothing has been changed.\n", s.NodeID, lost)
 		return nil
 	}
@@ -90,9 +91,10 @@ func recoverNode(out io.Writer, dir datadir.Dir, raftDir string, yes, rolledBack
 		return err
 	}
 	found["recovered"], found["clusterId"] = true, s.BrokerGroupID
-	fmt.Fprintf(out, "\ndone: cluster %s, members: %s, Raft log up to entry %d of term %d\nNow start %s. Wipe the "+
-		"data of %s before they are started again.\n", cmp.Or(s.BrokerGroupID, "-"), describeServers(s.Servers),
-		s.LastIndex, s.Term, s.NodeID, lost)
+	fmt.Fprintf(out, "\ndone: cluster %s, members: %s, Raft log up to entry %d of term %d\nNow start %s. Move the "+
+		"data folders of %s aside before they are started again.\nThose folders may have the only copy of some "+
+		"messages: see %s#find-the-lost-messages\n", cmp.Or(s.BrokerGroupID, "-"), describeServers(s.Servers),
+		s.LastIndex, s.Term, s.NodeID, lost, clusterid.RecoveryPage)
 	return nil
 }
 

@@ -84,8 +84,8 @@ func (r *Replica) checkCluster(s command.Settings) error {
 			"again", r.cfg.DataDir)
 	}
 	if own != "" && own != s.BrokerGroupID {
-		return fmt.Errorf("--data-dir %s belongs to cluster %s, its peers to cluster %s: join the right cluster or "+
-			"wipe the node", r.cfg.DataDir, own, s.BrokerGroupID)
+		return fmt.Errorf("--data-dir %s belongs to cluster %s, its peers to cluster %s: join the right cluster, "+
+			"or move the data folder aside and start with an empty data folder", r.cfg.DataDir, own, s.BrokerGroupID)
 	}
 	return nil
 }
