@@ -69,6 +69,9 @@ type Reset struct {
 	// continue at the new offsets within 60 s.
 	Applied  bool `json:"applied"`
 	Notified int  `json:"notified"`
+	// Waits says that every broker group would keep the reset for push consumers that are not connected. No node knows
+	// their positions, so even a reset to From may move them.
+	Waits bool `json:"waits,omitempty"`
 
 	// lacking are the broker groups that have the topic and do not know the group yet. They get its settings.
 	lacking  []string
@@ -89,8 +92,11 @@ func (r *Reset) Narrow(broker string, one bool) error {
 	return nil
 }
 
-// Changes reports whether the reset changes a stored offset, or may move a consumer that is known to run. It only
-// describes the reset. A disconnected consumer has a position that no node knows, so every reset must be applied.
+// Needed reports whether the reset must be applied. A needless reset is not harmless: it takes popped messages from
+// their consumers, and under a leader of 0.5 a running consumer can skip messages.
+func (r *Reset) Needed() bool { return r.Waits || r.Changes() }
+
+// Changes reports whether the reset changes a stored offset, or may move a consumer that is known to run.
 func (r *Reset) Changes() bool {
 	return r.Running ||
 		slices.ContainsFunc(r.Queues, func(q ResetQueue) bool { return q.From != q.To || q.Unset || q.Repeated > 0 })
@@ -124,7 +130,8 @@ func (svc OffsetService) PlanReset(ctx context.Context, group, topic string, que
 
 // addEffects asks the leaders what a plan would do. With an earlier release, the differences of the offsets stand.
 func (svc OffsetService) addEffects(ctx context.Context, r *Reset, req api.ResetRequest) error {
-	for broker, offsets := range r.offsets() {
+	byBroker, waiting := r.offsets(), 0
+	for broker, offsets := range byBroker {
 		if slices.Contains(r.lacking, broker) {
 			continue
 		}
@@ -138,6 +145,9 @@ func (svc OffsetService) addEffects(ctx context.Context, r *Reset, req api.Reset
 		}
 		r.Forward = r.Forward || effects.Forward
 		r.Running = r.Running || effects.Running
+		if effects.Waits {
+			waiting++
+		}
 		for i := range r.Queues {
 			if q := &r.Queues[i]; q.Broker == broker {
 				e := effects.Queues[q.Queue]
@@ -145,6 +155,7 @@ func (svc OffsetService) addEffects(ctx context.Context, r *Reset, req api.Reset
 			}
 		}
 	}
+	r.Waits = waiting > 0 && waiting == len(byBroker)
 	return nil
 }
 

@@ -48,6 +48,9 @@ type ResetEffects struct {
 	Forward bool `json:"forward,omitempty"`
 	// Running says that consumers pull the topic now, and may be ahead of their stored offsets.
 	Running bool `json:"running,omitempty"`
+	// Waits says that the reset would wait for push consumers that are not connected. It is false for a consumer group
+	// that pops, which keeps no position of its own. A leader of 0.5 does not wait, and never sends the field.
+	Waits bool `json:"waits,omitempty"`
 }
 
 // ResetEffect is what a reset would do in a queue.

@@ -104,8 +104,8 @@ func (c *Console) reset(ctx context.Context, r *request, body resetBody) (*admin
 		return nil, err
 	}
 	plan, err := c.admin.Offsets().PlanOffsets(ctx, group, topic, wanted, forward)
-	if err != nil {
-		return nil, err
+	if err != nil || !plan.Needed() {
+		return plan, err
 	}
 	var offsets strings.Builder
 	for _, q := range plan.Queues {

@@ -123,6 +123,7 @@ interface ResetQueue {
 }
 interface Reset {
   topic: string; queues: ResetQueue[]; forward?: boolean; running?: boolean; applied: boolean; notified: number;
+  waits?: boolean;
 }
 interface DeadLetters {
   group: string; total: Whole; waiting: number; resent: Whole; lastStored: number; firstWaiting: Record<string, Whole>;

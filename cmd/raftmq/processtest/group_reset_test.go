@@ -63,9 +63,10 @@ func TestResetToTheStoredOffsetKeepsPoppedMessagesInFlight(t *testing.T) {
 	c.pops("g", "t", "first second")
 	c.unfinished("g", 2)
 
-	c.does("group reset g --topic t --to last")
-	c.does("group reset g --topic t --to last")
-	c.unfinished("g", 2)
+	for _, target := range []string{"--to first", "--to 0", "--shift-by 0"} {
+		c.does("group reset g --topic t "+target, "nothing changes")
+		c.unfinished("g", 2)
+	}
 	c.put("t", 0, "third", "")
 	c.pops("g", "t", "third")
 }

@@ -104,7 +104,7 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 	if doubt != "" && question.Action != "" && (o.dryRun || !cli.WillAsk(cmd)) {
 		cmd.PrintErrln("raftmq: " + doubt)
 	}
-	if !o.dryRun {
+	if !o.dryRun && r.Needed() {
 		if err := o.flags.Put(cmd, question); err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 	if err := writeReset(cmd.OutOrStdout(), r); err != nil {
 		return err
 	}
-	if !r.Changes() {
+	if r.Waits && !r.Changes() {
 		cmd.PrintErrln("raftmq: " + disconnectedNote(o.dryRun))
 	}
 	return nil
@@ -129,10 +129,11 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 
 // disconnectedNote explains the effect of a reset that changes no stored offset.
 func disconnectedNote(dryRun bool) string {
+	const whom = " a disconnected push consumer when it returns, unless another member reads its queues first"
 	if dryRun {
-		return "the reset would still move a disconnected push consumer to these offsets"
+		return "the reset would still move" + whom
 	}
-	return "a disconnected push consumer continues at these offsets when it returns"
+	return "the reset still moves" + whom
 }
 
 // target reads the flags.

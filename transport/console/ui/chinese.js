@@ -354,10 +354,12 @@ export const chinese = {
   'Not found': '未找到',
   'not registered': '未注册',
   'Running consumers may be ahead of their stored offsets.': '运行中的消费者可能已超过其保存的位点。',
-  'A disconnected push consumer continues at these offsets when it returns.':
-    '已断开的推送型消费者重新连接后，将从这些位点继续消费。',
+  'A disconnected push consumer is moved when it returns, unless another member reads its queues first.':
+    '已断开的推送型消费者重新连接后会移至这些位点，除非其他成员先读取了它的队列。',
+  'Nothing changes: the consumer group is there already.': '不会有变化：消费组已在该位置。',
   'Nothing is known to be wrong.': '未发现异常。',
   'Nothing on this page': '本页没有内容',
+  'Nothing was changed: the consumer group is there already.': '未做更改：消费组已在该位置。',
   'Name begins with': '名称前缀',
   'No lite topics': '没有轻量主题',
   'Of a queue that is pulled in order, the cluster knows only the first uncommitted message.':

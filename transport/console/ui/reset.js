@@ -56,9 +56,10 @@ export function resetOffsets({group, queues}) {
 
   /** @param {Reset | null} answer */
   function show(answer) {
-    plan = answer;
+    plan = answer && isNeeded(answer) ? answer : null;
     button.textContent = plan ? t('Apply reset') : t('Preview');
-    update(preview, plan && describe(plan));
+    update(preview,
+      plan ? describe(plan) : answer && notice('', t('Nothing changes: the consumer group is there already.')));
   }
 }
 
@@ -75,7 +76,11 @@ export function ignoreRepeats(button, form) {
 const change = q => difference(q.to, q.from);
 
 /** @param {Reset} plan */
-function describe({queues, running}) {
+const isNeeded = ({queues, running, waits}) =>
+  running || waits || queues.some(q => q.unset || q.repeated || change(q) !== 0n);
+
+/** @param {Reset} plan */
+function describe({queues, running, waits}) {
   /** @param {'skipped' | 'repeated'} key */
   const sum = key => queues.reduce((n, q) => n + BigInt(q[key] ?? 0), 0n);
   const skipped = sum('skipped'), repeated = sum('repeated');
@@ -83,8 +88,9 @@ function describe({queues, running}) {
     notice('warn', [
       repeated > 0n && counted(repeated, '{n} message will be consumed again.', '{n} messages will be consumed again.'),
       skipped > 0n && counted(skipped, '{n} message will be skipped.', '{n} messages will be skipped.'),
-      running ? t('Running consumers may be ahead of their stored offsets.') :
-        t('A disconnected push consumer continues at these offsets when it returns.'),
+      running && t('Running consumers may be ahead of their stored offsets.'),
+      waits && !running &&
+        t('A disconnected push consumer is moved when it returns, unless another member reads its queues first.'),
       queues.some(q => q.unset) && t('The consumer group gets offsets in queues where it has none yet.'),
       queues.some(q => q.limited) && t('* is the nearest offset that the queue has.'),
     ].filter(Boolean).join(' ')),
@@ -99,6 +105,7 @@ function describe({queues, running}) {
 async function apply(path, {topic, queues, forward}) {
   /** @type {Reset} */
   const done = await post(path, {topic, forward, queues: queues.map(({broker, queue, to}) => ({broker, queue, to}))});
+  if (!done.applied && !done.waits) return t('Nothing was changed: the consumer group is there already.');
   return [t('The offsets in {topic} were reset.', {topic}), ' ', done.notified > 0 &&
     counted(done.notified, '{n} consumer resumes there within 60 s.', '{n} consumers resume there within 60 s.')];
 }

@@ -35,12 +35,17 @@ func (a *Actions) PlanReset(_ context.Context, req api.ResetRequest) (api.ResetE
 	if err := a.svc.Offsets.CheckReset(req.Group, req.Topic, req.Offsets); err != nil {
 		return api.ResetEffects{}, err
 	}
-	_, pulls := a.pullers(req.Group, req.Topic)
-	effects := api.ResetEffects{Queues: map[int32]api.ResetEffect{}, Running: pulls}
+	g, pulls := a.pullers(req.Group, req.Topic)
+	effects := api.ResetEffects{
+		Queues:  map[int32]api.ResetEffect{},
+		Running: pulls,
+		Waits:   !a.groups.Pops(g, req.Topic),
+	}
 	for id, offset := range req.Offsets {
 		to := messaging.ResetTarget{Offset: offset, Forward: req.Forward && !pulls}
 		if _, entries := a.tables.Pop.Next(inflight.KeyOf(req.Group, req.Topic, id)); entries > 0 && !pulls {
 			to.Skip = req.Skip
+			effects.Waits = false
 		}
 		e := a.svc.Offsets.PlanReset(req.Group, req.Topic, id, to)
 		effects.Queues[id] = api.ResetEffect{To: e.To, Skipped: e.Skipped, Repeated: e.Repeated}
