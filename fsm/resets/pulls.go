@@ -19,6 +19,9 @@ type Position struct {
 	Lite bool
 	// Unannounced says that this node has no heartbeat of the consumer group.
 	Unannounced bool
+	// MayBroadcast says that it is a push consumer, and that neither a heartbeat nor the pull shows whether it
+	// broadcasts.
+	MayBroadcast bool
 }
 
 // Member is what a node knows of a consumer's connection from its heartbeats.
@@ -91,6 +94,8 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 	case reset.Consumers == metadata.Broadcasting: // This node has no heartbeat of the consumer, so it is new here.
 		return Serve
 	case !pull.AtLeader:
+		return Defer
+	case pull.MayBroadcast: // A move would drop its backlog, so the pull waits for the heartbeat (Facts-Only).
 		return Defer
 	case pull.Chosen && !pull.Lite && pull.BesideMembers: // A tool's pull does not show that the members have moved.
 		return Serve

@@ -113,7 +113,7 @@ func resets(s *site, b *tab) {
 	b.press("Apply reset", "Lag 120")
 	s.run("", "group describe billing", "orders 3 0 30 30")
 	b.press("Reset offsets")
-	b.press("Preview", "A disconnected push consumer is moved") // The stored offsets are at the target already.
+	b.press("Preview", "A disconnected clustering push consumer") // The stored offsets are at the target already.
 	b.press("Apply reset", "were reset", "Lag 120")
 
 	b.until(`(await import('./format.js')).number((await import('./api.js')).parse('[9007199254740993]')[0]) ===

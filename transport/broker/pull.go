@@ -149,6 +149,7 @@ func (p *pull) check() error {
 		return err
 	}
 	sub, online, broadcasting := p.b.cfg.Clients.LookupFor(p.r.Conn.ID(), p.Group, p.Topic)
+	p.Position.MayBroadcast = !online && p.told != nil && p.h.CommitOffset <= 0
 	if p.told != nil && (sub == nil || sub.Version < p.told.Version) {
 		sub, online = p.told, true
 	}

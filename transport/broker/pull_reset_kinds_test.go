@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"fmt"
 	"strconv"
 	"strings"
 	"testing"
@@ -143,4 +144,51 @@ func TestAGoConsumerThatReconnectsIsNoTool(t *testing.T) {
 		}
 		s.wantStored("7")
 	})
+}
+
+// Behind a load balancer, a consumer that has reconnected is served before its heartbeat.
+func TestAStoppedResetWaitsForTheMessageModelOfAReturningConsumer(t *testing.T) {
+	behindBalancer := func(o *nodeOptions) {
+		o.config = func(c *testConfig) { c.LeaderAddress = func() string { return "192.0.2.1:9876" } }
+	}
+	const subscriptions = `{"subscriptionSet":[{"expressionType":"TAG","subString":"*","subVersion":9,"topic":"T"}]}`
+	for model, after := range map[string]struct {
+		code int32
+		next string
+	}{
+		"BROADCASTING":      {remoting.ResponseSuccess, "20"},
+		remoting.Clustering: {remoting.ResponsePullOffsetMoved, "15"},
+	} {
+		t.Run(model, func(t *testing.T) {
+			inResetScene(t, func(t *testing.T, s resetScene) {
+				s.resetTo(15)
+				s.c.OnRequest(func(*remoting.Command) *remoting.Command {
+					return &remoting.Command{Body: []byte(subscriptions)}
+				})
+				s.wantNext(s.pushPull(5, 0)(), remoting.ResponsePullRetryImmediately, "5")
+				s.announce("a@1", "T", remoting.ConsumePassively, model)
+				s.wantNext(s.pushPull(5, 0)(), after.code, after.next)
+			}, behindBalancer)
+		})
+	}
+}
+
+// The consumer returns with a full cache, so it does not pull.
+func TestAStoppedResetRemindsNoBroadcaster(t *testing.T) {
+	for model, reminders := range map[string]int{"BROADCASTING": 0, remoting.Clustering: 1} {
+		t.Run(model, func(t *testing.T) {
+			inResetScene(t, func(t *testing.T, s resetScene) {
+				s.resetTo(15)
+				s.c = s.consumer("a@1", "g", "T", func(*remoting.Command) *remoting.Command {
+					const status = `{"messageQueueTable":{{"brokerName":%q,"queueId":0,"topic":"T"}:5}}`
+					return &remoting.Command{Body: fmt.Appendf(nil, status, s.svc.BrokerName)}
+				})
+				s.announce("a@1", "T", remoting.ConsumePassively, model)
+				time.Sleep(30 * time.Second)
+				if sent := s.c.pushed(remoting.RequestResetConsumerClientOffset); sent != reminders {
+					t.Errorf("the consumer was sent offsets %d times, want %d", sent, reminders)
+				}
+			})
+		})
+	}
 }

@@ -21,9 +21,9 @@ type resetScene struct {
 	c *conn
 }
 
-func inResetScene(t *testing.T, test func(*testing.T, resetScene)) {
+func inResetScene(t *testing.T, test func(*testing.T, resetScene), change ...func(*nodeOptions)) {
 	testkit.Bubble(t, func(t *testing.T) {
-		n := newNode(t)
+		n := newNode(t, change...)
 		n.putTopic("T", 1)
 		must(n.tables.PutGroup(command.GroupPut{Group: command.DefaultGroup("g")}))
 		n.fill(n.dial(), "T", 0, make([]string, 20)...)

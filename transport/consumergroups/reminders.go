@@ -76,7 +76,11 @@ func (gs *Groups) remind(of groupTopic, s *search) {
 			reminders[i] = resets.Reminder{Runner: runnerOf(m, of), Broadcaster: broadcasterOf(g, m)}
 			usesStoredOffsets := g.MessageModel != clients.Broadcasting && !m.Client.Broadcasts()
 			reminders[i].HasPlaceholder = queuesReminders(m) && usesStoredOffsets
-			asking.Go(func() { reminders[i].Queues = gs.staleQueues(m, of.topic, s.queues) })
+			queues := s.queues
+			if !usesStoredOffsets {
+				queues = resetsOfRunningConsumers(queues)
+			}
+			asking.Go(func() { reminders[i].Queues = gs.staleQueues(m, of.topic, queues) })
 		}
 	}
 	asking.Wait()
@@ -99,6 +103,16 @@ func (gs *Groups) remind(of groupTopic, s *search) {
 			m.ResetOffsets(of.topic, gs.OffsetTable(of.topic, offsets))
 		}
 	}
+}
+
+// resetsOfRunningConsumers leaves out the resets of a stopped consumer group. Those resets only store offsets, which a
+// broadcasting consumer does not use.
+func resetsOfRunningConsumers(all resets.Pending) resets.Pending {
+	running := maps.Clone(all)
+	maps.DeleteFunc(running, func(_ metadata.GroupQueue, reset metadata.PendingReset) bool {
+		return reset.Consumers == metadata.Stopped
+	})
+	return running
 }
 
 // queuesReminders reports whether a member's client runs the reminders of all its consumers one at a time, in any

@@ -129,7 +129,7 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 
 // disconnectedNote explains the effect of a reset that changes no stored offset.
 func disconnectedNote(dryRun bool) string {
-	const whom = " a disconnected push consumer when it returns, unless another member reads its queues first"
+	const whom = " a disconnected clustering push consumer, unless another member reads its queues first"
 	if dryRun {
 		return "the reset would still move" + whom
 	}

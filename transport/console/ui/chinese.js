@@ -354,8 +354,8 @@ export const chinese = {
   'Not found': '未找到',
   'not registered': '未注册',
   'Running consumers may be ahead of their stored offsets.': '运行中的消费者可能已超过其保存的位点。',
-  'A disconnected push consumer is moved when it returns, unless another member reads its queues first.':
-    '已断开的推送型消费者重新连接后会移至这些位点，除非其他成员先读取了它的队列。',
+  'A disconnected clustering push consumer is moved, unless another member reads its queues first.':
+    '已断开的集群模式推送型消费者重新连接后会移至这些位点，除非其他成员先读取了它的队列。',
   'Nothing changes: the consumer group is there already.': '不会有变化：消费组已在该位置。',
   'Nothing is known to be wrong.': '未发现异常。',
   'Nothing on this page': '本页没有内容',

@@ -90,7 +90,7 @@ function describe({queues, running, waits}) {
       skipped > 0n && counted(skipped, '{n} message will be skipped.', '{n} messages will be skipped.'),
       running && t('Running consumers may be ahead of their stored offsets.'),
       waits && !running &&
-        t('A disconnected push consumer is moved when it returns, unless another member reads its queues first.'),
+        t('A disconnected clustering push consumer is moved, unless another member reads its queues first.'),
       queues.some(q => q.unset) && t('The consumer group gets offsets in queues where it has none yet.'),
       queues.some(q => q.limited) && t('* is the nearest offset that the queue has.'),
     ].filter(Boolean).join(' ')),
