@@ -43,7 +43,11 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 	switch {
 	case m.Broadcasts:
 		consumers = metadata.Broadcasting
-	case m.Online || co.mayHaveUnheardMembers(m):
+	case co.awaitsMembers(m):
+		consumers = metadata.Members
+	case m.Unchanged: // Every other kind can move a broadcasting consumer, whose position is unrelated to the offsets.
+		consumers = metadata.Stopped
+	case m.Online || co.hasJustRestarted():
 		consumers = metadata.Members
 	case slices.ContainsFunc(c.Offsets, isPulled):
 		consumers = metadata.Running
@@ -63,14 +67,15 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 	return nil
 }
 
-// mayHaveUnheardMembers reports whether members may be running although no node has their heartbeats (Facts-Only):
-// this node has just restarted, or an earlier reset still waits for them.
-func (co *ConsumerOffsets) mayHaveUnheardMembers(m Move) bool {
+// awaitsMembers reports whether an earlier reset still waits for members, which may be running although no node has
+// their heartbeats (Facts-Only).
+func (co *ConsumerOffsets) awaitsMembers(m Move) bool {
 	return slices.ContainsFunc(m.Offsets.of(m.Group).Offsets, func(o command.ConsumerOffset) bool {
 		return co.s.Resets.AwaitsMembers([]byte(o.Group), []byte(o.Topic), o.QueueID)
-	}) || co.hasJustRestarted()
+	})
 }
 
+// hasJustRestarted reports whether running members may not have sent this node a heartbeat yet.
 func (co *ConsumerOffsets) hasJustRestarted() bool { return time.Since(co.restarted) < announceTime }
 
 // MoveReset stores a tool's offset as a new pending reset. The offset takes effect at once, and the old commits of

@@ -68,6 +68,9 @@ type Move struct {
 	Offsets Offsets
 	// Forward drops the popped and unfinished messages below the offsets, and lets no finished message come again.
 	Forward bool
+	// Unchanged says that the offsets are the stored offsets, and that no consumer is known to pull the topic. Such a
+	// reset is only meant for disconnected clustering consumers.
+	Unchanged bool
 	// Online says that the consumer group has members on some node.
 	Online bool
 	// HasPullConsumers says that those members are pull consumers.

@@ -344,10 +344,11 @@ func (svc OffsetService) ApplyReset(ctx context.Context, r *Reset) error {
 	for broker, offsets := range r.offsets() {
 		var answer api.ResetAnswer
 		if err := Operate(ctx, svc.client, broker, api.ResetOffsets, api.ResetRequest{
-			Group:   r.Group,
-			Topic:   r.Topic,
-			Offsets: offsets,
-			Forward: r.Forward,
+			Group:     r.Group,
+			Topic:     r.Topic,
+			Offsets:   offsets,
+			Forward:   r.Forward,
+			Unchanged: r.Waits && !r.Changes(),
 		}, &answer); err != nil {
 			return err
 		}

@@ -39,6 +39,8 @@ type ResetRequest struct {
 	// Skip is for PlanReset. In a queue with popped messages, it replaces the offset by the place behind so many
 	// unfinished ones.
 	Skip int64 `json:"skip,omitempty"`
+	// Unchanged says that the plan has shown no effect, so the reset must move no broadcasting consumer.
+	Unchanged bool `json:"unchanged,omitempty"`
 }
 
 // ResetEffects is the answer to PlanReset.

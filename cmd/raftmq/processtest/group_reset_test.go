@@ -1,6 +1,7 @@
 package processtest
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
 	"strings"
@@ -53,6 +54,26 @@ func TestResetToTheStoredOffsetMovesADisconnectedConsumer(t *testing.T) {
 	wire.Want(t, c.ask(remoting.RequestPullMessage, nil, atCheckpoint...), remoting.ResponseSuccess)
 	c.commit("checkpoint", 20)
 	c.expectOffset("checkpoint", "20")
+}
+
+// Just after a restart, a node expects members that it has not heard of. A move would drop this consumer's cache.
+func TestResetToTheStoredOffsetMovesNoBroadcasterAfterARestart(t *testing.T) {
+	t.Parallel()
+	n := newLoneNode(t)
+	n.start()
+	n.run("", "topic create t --queues 1")
+	n.run(numbered(0, 20, 0), "produce --topic t")
+	n.run("", "consume --topic t --from first --max 10 --group g")
+	n.kill()
+	n.start()
+	n.run("", "group reset g --topic t --shift-by 0", "nothing changes")
+
+	c := connectTo(t, n.address)
+	c.awaitDispatch(19)
+	heartbeat := bytes.Replace(wire.HeartbeatBody("app", "g", "t"), []byte("CLUSTERING"), []byte("BROADCASTING"), 1)
+	wire.Want(t, c.ask(remoting.RequestHeartBeat, heartbeat), remoting.ResponseSuccess)
+	pull := wire.PullFields("g", "t", 0, 15, 0, 0)
+	wire.Want(t, c.ask(remoting.RequestPullMessage, nil, pull...), remoting.ResponseSuccess)
 }
 
 func TestResetToTheStoredOffsetKeepsPoppedMessagesInFlight(t *testing.T) {

@@ -24,6 +24,7 @@ func (a *Actions) ResetOffsets(ctx context.Context, req api.ResetRequest) (api.R
 	g, pulls := a.pullers(req.Group, req.Topic)
 	move := a.groups.MoveOf(g, req.Topic, req.Offsets)
 	move.Forward = req.Forward && !pulls
+	move.Unchanged = req.Unchanged && !pulls
 	if err := a.svc.Offsets.Reset(ctx, move); err != nil || !pulls {
 		return api.ResetAnswer{}, err
 	}
