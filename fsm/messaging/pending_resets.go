@@ -43,11 +43,12 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 	switch {
 	case m.Broadcasts:
 		consumers = metadata.Broadcasting
-	case co.awaitsMembers(m):
-		consumers = metadata.Members
-	case m.Unchanged: // Every other kind can move a broadcasting consumer, whose position is unrelated to the offsets.
+	case m.Unchanged:
+		// Every other kind can move a broadcasting consumer, whose position is unrelated to the offsets. An earlier
+		// reset that still waits for members stays as it is.
 		consumers = metadata.Stopped
-	case m.Online || co.hasJustRestarted():
+		c.Offsets = slices.DeleteFunc(c.Offsets, co.awaitsMembers)
+	case m.Online || co.hasJustRestarted() || slices.ContainsFunc(c.Offsets, co.awaitsMembers):
 		consumers = metadata.Members
 	case slices.ContainsFunc(c.Offsets, isPulled):
 		consumers = metadata.Running
@@ -69,10 +70,8 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 
 // awaitsMembers reports whether an earlier reset still waits for members, which may be running although no node has
 // their heartbeats (Facts-Only).
-func (co *ConsumerOffsets) awaitsMembers(m Move) bool {
-	return slices.ContainsFunc(m.Offsets.of(m.Group).Offsets, func(o command.ConsumerOffset) bool {
-		return co.s.Resets.AwaitsMembers([]byte(o.Group), []byte(o.Topic), o.QueueID)
-	})
+func (co *ConsumerOffsets) awaitsMembers(o command.ConsumerOffset) bool {
+	return co.s.Resets.AwaitsMembers([]byte(o.Group), []byte(o.Topic), o.QueueID)
 }
 
 // hasJustRestarted reports whether running members may not have sent this node a heartbeat yet.

@@ -176,3 +176,26 @@ func TestNoGatheredCommitIsAppliedAfterAReset(t *testing.T) {
 		equal(t, "the offset", offset, 0)
 	})
 }
+
+// A reset under members can move a broadcasting consumer, so an unchanged reset must neither spread nor renew it.
+func TestAnUnchangedResetLeavesAnEarlierResetOfMembersAsItIs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := popNode(t)
+		n.change(command.GroupPut{Group: command.DefaultGroup("g")})
+		pendingIn := func(queueID int32) metadata.PendingReset {
+			reset, _ := n.raft.Tables.PendingReset([]byte("g"), []byte("T"), queueID)
+			return reset
+		}
+		underMembers := messaging.Move{Group: "g", Offsets: messaging.Offsets{"T": {1: 0}}, Online: true}
+		is(t, n.Offsets.Reset(t.Context(), underMembers), nil)
+		earlier := pendingIn(1)
+
+		for _, queues := range []map[int32]int64{{0: 0, 1: 0}, {1: 0}} {
+			unchanged := messaging.Move{Group: "g", Offsets: messaging.Offsets{"T": queues}, Unchanged: true}
+			is(t, n.Offsets.Reset(t.Context(), unchanged), nil)
+			if other, same := pendingIn(0), pendingIn(1); other.Consumers != metadata.Stopped || same != earlier {
+				t.Errorf("the pending resets are %v and %v, and queue 1 had %v", other, same, earlier)
+			}
+		}
+	})
+}
