@@ -96,6 +96,9 @@ func (r *Reset) Narrow(broker string, one bool) error {
 // their consumers, and under a leader of 0.5 a running consumer can skip messages.
 func (r *Reset) Needed() bool { return r.Waits || r.Changes() }
 
+// OnlyWaits reports whether the reset is needed only for consumers that are not connected.
+func (r *Reset) OnlyWaits() bool { return r.Waits && !r.Changes() }
+
 // Changes reports whether the reset changes a stored offset, or may move a consumer that is known to run.
 func (r *Reset) Changes() bool {
 	return r.Running ||
@@ -348,7 +351,7 @@ func (svc OffsetService) ApplyReset(ctx context.Context, r *Reset) error {
 			Topic:     r.Topic,
 			Offsets:   offsets,
 			Forward:   r.Forward,
-			Unchanged: r.Waits && !r.Changes(),
+			Unchanged: r.OnlyWaits(),
 		}, &answer); err != nil {
 			return err
 		}

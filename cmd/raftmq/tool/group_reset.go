@@ -121,7 +121,7 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 	if err := writeReset(cmd.OutOrStdout(), r); err != nil {
 		return err
 	}
-	if r.Waits && !r.Changes() {
+	if r.OnlyWaits() {
 		cmd.PrintErrln("raftmq: " + disconnectedNote(o.dryRun))
 	}
 	return nil
