@@ -45,9 +45,9 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 		consumers = metadata.Broadcasting
 	case m.Unchanged:
 		// Every other kind can move a broadcasting consumer, whose position is unrelated to the offsets. An earlier
-		// reset that still waits for members stays as it is.
+		// reset that will still move the members stays as it is.
 		consumers = metadata.Stopped
-		c.Offsets = slices.DeleteFunc(c.Offsets, co.awaitsMembers)
+		c.Offsets = slices.DeleteFunc(c.Offsets, co.willMoveMembers)
 	case m.Online || co.hasJustRestarted() || slices.ContainsFunc(c.Offsets, co.awaitsMembers):
 		consumers = metadata.Members
 	case slices.ContainsFunc(c.Offsets, isPulled):
@@ -72,6 +72,12 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 // their heartbeats (Facts-Only).
 func (co *ConsumerOffsets) awaitsMembers(o command.ConsumerOffset) bool {
 	return co.s.Resets.AwaitsMembers([]byte(o.Group), []byte(o.Topic), o.QueueID)
+}
+
+// willMoveMembers reports whether an earlier reset waits for members, and whether no member has followed it yet.
+func (co *ConsumerOffsets) willMoveMembers(o command.ConsumerOffset) bool {
+	q := metadata.GroupQueue{Group: o.Group, Topic: o.Topic, QueueID: o.QueueID}
+	return co.awaitsMembers(o) && !co.s.Resets.IsFollowed(q)
 }
 
 // hasJustRestarted reports whether running members may not have sent this node a heartbeat yet.

@@ -149,6 +149,16 @@ func (g *Gate) AwaitsMembers(group, topic []byte, queueID int32) bool {
 	return p != nil && g.now().Sub(p.since) < returnTime
 }
 
+// IsFollowed reports whether a consumer has begun at the offset of a queue's pending reset. Such a reset moves no
+// consumer. It stays pending only for a reminder that may still run.
+func (g *Gate) IsFollowed(q metadata.GroupQueue) bool {
+	reset, pending := g.tables.PendingReset([]byte(q.Group), []byte(q.Topic), q.QueueID)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p := g.progress[q]
+	return pending && p != nil && p.id == reset.ID && p.followed
+}
+
 // openLocked returns the progress of a pending reset, or nil if the reset is over. It is over as well once the stored
 // offset has changed: by a pop, by a tool, by a deletion, or under a leader of a release without pending resets.
 func (g *Gate) openLocked(q metadata.GroupQueue, reset metadata.PendingReset) *progress {
