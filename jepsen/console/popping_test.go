@@ -10,6 +10,7 @@ import (
 	sdk "github.com/apache/rocketmq-clients/golang/v5"
 	"github.com/apache/rocketmq-clients/golang/v5/credentials"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 )
 
 // popping is a step of TestPages: groups that consume over gRPC and with POP have a lag and messages in flight.
@@ -49,6 +50,19 @@ func popping(s *site, b *tab) {
 	b.until(`[...document.querySelectorAll('main tbody td:first-child a')].map(a => a.textContent)
 		.filter(name => ['poppers', 'workers', 'billing'].includes(name)).join() === 'poppers,workers,billing'`)
 	singleMessages(s, b)
+	needlessReset(s, b)
+}
+
+// needlessReset previews a reset to the stored offsets of a consumer group that pops. The console does not offer it.
+func needlessReset(s *site, b *tab) {
+	s.run("", "group mode idlers pop --topic jobs")
+	s.run("", "group reset idlers --topic jobs --to first")
+	b.visit("groups/idlers", "Lag 5")
+	b.press("Reset offsets")
+	b.press("Preview", "Nothing changes")
+	b.until(`!document.body.innerText.includes('Apply reset')`)
+	b.keys(kb.Escape)
+	s.run("", "group delete idlers --yes")
 }
 
 // singleMessages makes one of the workers' two messages a dead letter, and releases the other.
