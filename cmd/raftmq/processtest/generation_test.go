@@ -82,7 +82,11 @@ func (s *site) killAll() {
 
 func (s *site) recover(i int) string {
 	s.t.Helper()
-	return mustRunRaftmq(s.t, "", "cluster", "recover", "--data-dir", s.dirs[i], "--yes")
+	out := mustRunRaftmq(s.t, "", "cluster", "recover", "--data-dir", s.dirs[i], "--yes")
+	if !strings.Contains(out, "aside before they are started again") || !strings.Contains(out, "the only copy") {
+		s.t.Errorf("the command does not advise keeping the data folders of the other nodes:\n%s", out)
+	}
+	return out
 }
 
 func (s *site) expectReplaced(nodes ...int) {
