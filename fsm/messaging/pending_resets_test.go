@@ -206,7 +206,8 @@ func TestAnUnchangedResetReplacesAResetThatOnlyWaitsForItsReminder(t *testing.T)
 		n := resetNode(t)
 		toSecond := messaging.Offsets{"T": {0: 1}}
 		is(t, n.Offsets.Reset(t.Context(), messaging.Move{Group: "g", Offsets: toSecond, Online: true}), nil)
-		n.Resets.Remind([]resets.Reminder{{Runner: "java", HasPlaceholder: true, Queues: n.raft.Tables.PendingResets()}})
+		lost := resets.Reminder{Runner: "java", HasPlaceholder: true, Queues: n.raft.Tables.PendingResets()}
+		n.Resets.Remind([]resets.Reminder{lost})
 		time.Sleep(time.Minute)
 		consumed := func(offset int64) func(*messaging.Read) { return positioned(resets.Position{Consumed: offset}) }
 		n.read(3, 0, consumed(3)).ends(messaging.OffsetReset, 1)
@@ -216,6 +217,7 @@ func TestAnUnchangedResetReplacesAResetThatOnlyWaitsForItsReminder(t *testing.T)
 		is(t, n.Offsets.Reset(t.Context(), messaging.Move{Group: "g", Offsets: toSecond, Unchanged: true}), nil)
 		n.read(3, 0, consumed(3)).ends(messaging.OffsetReset, 1)
 		n.read(1, 0, consumed(1)).ends(messaging.Found, 3, "x", "x")
-		equal(t, "commits are ignored until the reminder has run", n.Resets.IgnoresCommit([]byte("g"), []byte("T"), 0), true)
+		ignored := n.Resets.IgnoresCommit([]byte("g"), []byte("T"), 0)
+		equal(t, "commits are ignored until the reminder has run", ignored, true)
 	})
 }
