@@ -119,7 +119,7 @@ func TestReleasedAlertsStay(t *testing.T) {
 func TestEachSelectorNamesTheJob(t *testing.T) {
 	_, rules := shipped(t)
 	for _, r := range rules {
-		e, err := parser.ParseExpr(r.Expr)
+		e, err := parser.NewParser(parser.Options{}).ParseExpr(r.Expr)
 		if err != nil {
 			t.Fatalf("%s: %v", r.Expr, err)
 		}

@@ -60,7 +60,7 @@ func TestMonitoringFiles(t *testing.T) {
 		t.Errorf("only %d expressions were found", len(expressions))
 	}
 	for _, text := range expressions {
-		e, err := parser.ParseExpr(text)
+		e, err := parser.NewParser(parser.Options{}).ParseExpr(text)
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
 			continue
