@@ -7,8 +7,7 @@
   <packaging>jar</packaging>
   <properties>
     <rocketmq.version>4.9.4</rocketmq.version>
-    <maven.compiler.source>11</maven.compiler.source>
-    <maven.compiler.target>11</maven.compiler.target>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencies>
