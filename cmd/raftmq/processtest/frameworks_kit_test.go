@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-var withFrameworks = flag.Bool("frameworks", false, "run the tests that need java 17, mvn or prometheus")
+var withFrameworks = flag.Bool("frameworks", false, "run the tests that need java 25, mvn or prometheus")
 
 // pageBlock returns the first block of a language under a heading of a page in docs/applications, or "".
 func pageBlock(t *testing.T, page, heading, language string) string {

@@ -11,7 +11,7 @@ import (
 // TestFrameworks runs the programs of docs/applications/frameworks.md and tracing.md with the settings of those pages.
 func TestFrameworks(t *testing.T) {
 	if !*withFrameworks {
-		t.Skip("it needs -frameworks, java 17 and mvn")
+		t.Skip("it needs -frameworks, java 25 and mvn")
 	}
 	for name, test := range map[string]func(shopCluster){
 		"stream":  func(c shopCluster) { testPublishedFramework(c, "Stream", "Spring Cloud Stream") },

@@ -11,4 +11,16 @@
       <version>2.3.1</version>
     </dependency>
   </dependencies>
+  <!-- The starter itself asks for Spring Boot 2.7, which cannot read the classes that Java 25 compiles. -->
+  <dependencyManagement>
+    <dependencies>
+      <dependency>
+        <groupId>org.springframework.boot</groupId>
+        <artifactId>spring-boot-dependencies</artifactId>
+        <version>4.2.1</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
 </project>
