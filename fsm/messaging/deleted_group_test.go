@@ -1,6 +1,7 @@
 package messaging_test
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -61,4 +62,26 @@ func TestWaitingRequestDoesNotCreateItsDeletedGroupAgain(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReceiveStoresNoOffsetsForAGroupThatIsDeletedAfterItsCheck(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := popNode(t)
+		n.put("T", "", "first")
+		n.receive(receiveOf("g"), "first")
+		req := receiveOf("g")
+		req.Check = sync.OnceValue(func() error { // It runs after the check that the consumer group exists.
+			n.change(command.GroupDelete{Group: "g", RemoveOffsets: true})
+			return nil
+		})
+		b, err := n.Pop.Receive(t.Context(), req)
+		if err == nil {
+			b.Release()
+		}
+		if n.raft.Tables.HasOffsets("g", "T") {
+			t.Error("the deleted consumer group has offsets again")
+		}
+		is(t, err, messaging.ErrNoGroup)
+		n.receive(receiveOf("g"), "first")
+	})
 }

@@ -200,6 +200,8 @@ func (t *BrokerGroup) DeleteTopic(d command.TopicDelete, next map[int32]int64) e
 
 // DeleteGroup removes a group and, if asked, its offsets.
 func (t *BrokerGroup) DeleteGroup(d command.GroupDelete) error {
+	// The group goes first, so that a receive that finds no offsets does not take it for a new group.
+	err := t.deleteGroup(d)
 	match := func(_, group string) bool { return group == d.Group }
 	if d.RemoveOffsets {
 		t.dropProgress(match)
@@ -208,7 +210,7 @@ func (t *BrokerGroup) DeleteGroup(d command.GroupDelete) error {
 	t.losses.drop(match)
 	t.dropBroadcaster(d.Group)
 	t.deleteLiteGroup(match)
-	return t.deleteGroup(d)
+	return err
 }
 
 // Detach makes the tables those of a new cluster with the same content: another id, no nodes yet.

@@ -80,6 +80,14 @@ func (e *Engine) choose(s *subscription, req *Request, taking bool) (*choice, er
 		c.batch.Release()
 		return c, c.refusal
 	}
+	if req.Check != nil && len(c.take.Queues) > 0 && !e.cfg.Tables.HasOffsets(s.Group, s.Topic) {
+		// The group looks new if it was deleted after the first check. The take would then store its offsets again.
+		if err := req.Check(); err != nil {
+			c.batch.Release()
+			c.batch.Messages = nil
+			return c, err
+		}
+	}
 	c.finish()
 	return c, nil
 }

@@ -58,8 +58,8 @@ type Request struct {
 	// Moves makes Notify also return when a receive would only move the group's offsets: for a new group, or past
 	// messages that the filter skips. A caller that receives only when it is notified would never get beyond those.
 	Moves bool
-	// Check is called before each look at the queues, and May for each message. Their errors end the receive. Both
-	// may be nil.
+	// Check is called before each look at the queues, and again after a look that would store a group's first offsets.
+	// May is called for each message. Their errors end the receive. Both may be nil.
 	Check func() error
 	May   func(record.View) error
 }
