@@ -116,7 +116,11 @@ func (v *spelled) Set(text string) error {
 	if err != nil {
 		return err
 	}
-	return v.Value.Set(known)
+	err = v.Value.Set(known)
+	if err != nil && strings.Contains(v.Type(), "int") {
+		return strconv.ErrRange // The spelling is right, but pflag says that an integer out of range is no integer.
+	}
+	return err
 }
 
 // flagKind returns the reader for a type of pflag's, nil if its own will do.
@@ -136,6 +140,11 @@ func flagKind(name string) func(text string) (string, error) {
 		return func(text string) (string, error) {
 			n, err := quantity.ParseNumber(text)
 			return strconv.FormatInt(n, 10), err
+		}
+	case "float64":
+		return func(text string) (string, error) {
+			_, err := strconv.ParseFloat(text, 64)
+			return text, err
 		}
 	}
 	return nil

@@ -297,6 +297,8 @@ func TestAdopt(t *testing.T) {
 		}
 		run.Flags().DurationVar(&f.wait, "wait", 0, "")
 		run.Flags().IntVar(&f.queues, "queues", 0, "")
+		run.Flags().Float64("rate", 0, "")
+		run.Flags().Uint16("port", 0, "")
 		run.Flags().BoolVar(&f.fast, "fast", false, "")
 		ListVar(run.Flags(), &f.members, "members", "")
 		run.Flags().StringSliceVar(&f.texts, "text", nil, "")
@@ -321,6 +323,8 @@ func TestAdopt(t *testing.T) {
 		"group create --quues 4":       "there is no flag --quues: did you mean --queues?",
 		"group create --wait 3":        `--wait "3": a number without a unit is ambiguous: write 3s, 3m, 3h or 3d`,
 		"group create --queues 1.5":    `--queues "1.5" is not a whole number; allowed: a whole number`,
+		"group create --rate x":        `--rate "x": allowed: a number`,
+		"group create --port 70000":    `--port "70000": allowed: a whole number from 0 on`,
 		"group create --size much":     `--size "much" is not a size; allowed: a number in bytes or with KiB`,
 		"group create --fast=perhaps":  `--fast "perhaps" is neither true nor false`,
 		"group create --queues":        "--queues needs a value",
