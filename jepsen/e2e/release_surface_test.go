@@ -470,7 +470,10 @@ func (r *released) pages(run string) surface {
 // scrape adds the metrics of the leader and of a follower.
 func (r *released) scrape(facts surface) {
 	web, leader := r.browser(), r.leaderNode().Index
-	for source, node := range map[string]int{"the leader": leader, "a follower": leader%3 + 1} {
+	// Raft creates some metrics with a node's first request of an election, and an election needs only one follower.
+	sources := map[int]string{1: "a follower", 2: "a follower", 3: "a follower"}
+	sources[leader] = "the leader"
+	for node, source := range sources {
 		_, body := web(node, "GET /metrics")
 		facts.addMetrics(source, string(body))
 	}
