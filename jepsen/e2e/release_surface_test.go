@@ -467,7 +467,7 @@ func (r *released) pages(run string) surface {
 	return facts
 }
 
-// scrape adds the metrics of the leader and of a follower.
+// scrape adds the metrics of the leader and of both followers.
 func (r *released) scrape(facts surface) {
 	web, leader := r.browser(), r.leaderNode().Index
 	// Raft creates some metrics with a node's first request of an election, and an election needs only one follower.
