@@ -57,13 +57,18 @@ func (n *node) send() *messaging.Send {
 	return m
 }
 
-// damage changes the body of the message at the start of a segment, and lets the store know.
-func (n *node) damage(phyOffset int64) {
+// overwrite changes bytes of the message at the start of a segment.
+func (n *node) overwrite(phyOffset, position int64) {
 	path := filepath.Join(n.Store.Space().CommitLog.Path, fmt.Sprintf("%020d", phyOffset))
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	n.must(err)
-	_, err = file.WriteAt([]byte("damage"), 1000)
+	_, err = file.WriteAt([]byte("damage"), position)
 	n.must(errors.Join(err, file.Close()))
+}
+
+// damage changes the body of the message at the start of a segment, and lets the store know.
+func (n *node) damage(phyOffset int64) {
+	n.overwrite(phyOffset, 1000)
 	if n.Store.DamageAt(phyOffset) == nil {
 		n.t.Fatal("the store does not see the damage")
 	}
@@ -128,6 +133,18 @@ func TestEveryReadTellsGoneFromNotYet(t *testing.T) {
 		if err := n.recordAt(phyOffset); !errors.Is(err, queues.ErrNoRecord) {
 			t.Errorf("RecordAt(%d): %v", phyOffset, err)
 		}
+	}
+}
+
+func TestAMessageWithADamagedHeaderIsNotCalledMissing(t *testing.T) {
+	const magicCode = 4
+	n := newNode(t)
+	damaged := n.send()
+	n.send()
+	n.AwaitDispatch()
+	n.overwrite(damaged.PhyOffset, magicCode)
+	if err := n.recordAt(damaged.PhyOffset); !errors.Is(err, queues.ErrNotYet) {
+		t.Errorf("the first read after the damage: %v, want %v", err, queues.ErrNotYet)
 	}
 }
 
