@@ -91,6 +91,7 @@ func TestANewLeaderGivesBackOnlyABatchThatSeemsLost(t *testing.T) {
 		age                             time.Duration
 	}{
 		"lost":                {comesAgain: true},
+		"at the last moment":  {comesAgain: true, age: movedWithin - time.Second},
 		"at the same node":    {stays: true},
 		"partly acknowledged": {acknowledges: true},
 		"taken long before":   {age: movedWithin},
