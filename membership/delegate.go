@@ -2,7 +2,9 @@ package membership
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"time"
 
@@ -86,11 +88,14 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	return err
 }
 
-// NotifyMerge refuses to join a list that has only nodes of other clusters. A list that also has
-// nodes of this cluster is accepted: NotifyAlive rejects the foreign ones, and one of those must
-// not prevent the join.
+// NotifyMerge refuses to join the list of another cluster. A list that also has a node of this cluster is accepted:
+// NotifyAlive rejects the foreign nodes, and they must not prevent the join.
+//
+// A node that does not know its cluster yet passes the checks of every cluster. Beside a node of an unrelated cluster,
+// it is taken to be that cluster's, or both leaders would add it (Copy-Harms-Nothing).
 func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	var first error
+	hasEmpty, hasUnrelated := false, false
 	for _, n := range nodes {
 		if n.State == memberlist.StateDead || n.State == memberlist.StateLeft {
 			continue
@@ -101,16 +106,20 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 			err = d.t.checkLocked(m)
 			d.t.mu.Unlock()
 		}
-		if err == nil {
-			if n.Name != d.t.nodeID {
-				return nil
-			}
-			continue
+		switch {
+		case err != nil:
+			d.t.refuseNode(n, m, err)
+			first = cmp.Or(first, err)
+			hasUnrelated = hasUnrelated || errors.Is(err, ErrOtherCluster) && m.homeID() != d.t.self().homeID()
+		case n.Name == d.t.nodeID:
+		case m.homeID() == "":
+			hasEmpty = true
+		default:
+			return nil
 		}
-		d.t.refuseNode(n, m, err)
-		if first == nil {
-			first = err
-		}
+	}
+	if hasEmpty && !hasUnrelated {
+		return nil
 	}
 	return first
 }

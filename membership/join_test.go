@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -59,6 +60,37 @@ func TestOwnResponseUnderAnotherNameIsNoJoin(t *testing.T) {
 			answered, hasReachedMember, err := a.join([]string{address})
 			if answered != 1 || hasReachedMember != want || err != nil {
 				t.Errorf("join(%s) = %d, %t, %v; want 1, %t, nil", address, answered, hasReachedMember, err, want)
+			}
+		}
+	})
+}
+
+// A restored drill may have the join list of production. Either cluster may have a new node, which has no cluster id.
+func TestEmptyNodeDoesNotMergeTwoClusters(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		withEmptyNode := func(id, clusterID, emptyID string) (member, empty *Membership) {
+			member, _ = open(t, generation(id, clusterID))
+			empty, _ = open(t, tags(emptyID))
+			if _, err := empty.Join([]string{addr(member)}); err != nil {
+				t.Fatal(err)
+			}
+			wantView(t, member, id+"=alive "+emptyID+"=alive")
+			return member, empty
+		}
+		production, added := withEmptyNode("n1", "production", "n2")
+		drill, further := withEmptyNode("r1", "drill", "r2")
+
+		if _, err := drill.Join([]string{addr(production)}); !errors.Is(err, ErrOtherCluster) {
+			t.Errorf("the join: %v, want %v", err, ErrOtherCluster)
+		}
+		time.Sleep(2 * time.Minute) // The members exchange their states several times.
+
+		const inProduction, inDrill = "n1=alive n2=alive", "r1=alive r2=alive"
+		want := map[*Membership]string{production: inProduction, added: inProduction, drill: inDrill, further: inDrill}
+		for m, members := range want {
+			if got := view(m); got != members {
+				t.Errorf("%s sees %s, want %s", m.nodeID, got, members)
 			}
 		}
 	})

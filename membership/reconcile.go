@@ -177,6 +177,9 @@ func (r *Reconciler) alive(ctx context.Context, m Member, voters []Voter) error 
 		r.Logger.Info("new node joins as non-voter", "node", m.NodeID, "raft", m.RaftAddr,
 			"never-vote", m.NeverVotes)
 	case !have.Votes && !m.NeverVotes:
+		if time.Since(r.Voters.LastContact(m.NodeID)) >= HealthyWithin {
+			break // What the node has applied may come from another cluster, and its vote would not arrive.
+		}
 		ok, err := r.Voters.CaughtUp(ctx, m)
 		if err != nil || !ok {
 			if err != nil {

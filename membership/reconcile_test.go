@@ -95,6 +95,9 @@ func TestReconcile(t *testing.T) {
 		"new node votes when caught up": {threeVoters(),
 			[]Member{peer("n4", "d", "n4:1", Alive)}, map[string]bool{"n4": true}, 3,
 			[]string{"nonvoter n4/d@n4:1", "voter n4/d@n4:1"}},
+		"a node that does not respond to this leader's Raft is not promoted": {threeVoters(),
+			[]Member{peer("n5", "e", "n5:1", Alive)}, map[string]bool{"n5": true}, 3,
+			[]string{"nonvoter n5/e@n5:1"}},
 		"a node that never votes is not promoted": {threeVoters(),
 			[]Member{neverVoting(peer("n4", "d", "n4:1", Alive))}, map[string]bool{"n4": true}, 3,
 			[]string{"nonvoter n4/d@n4:1"}},
@@ -117,7 +120,7 @@ func TestReconcile(t *testing.T) {
 			{Tags: Tags{NodeID: "y", ClusterName: "C", BrokerGroup: "h", RaftAddr: "y:1"}, State: Alive}}, nil, 1, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := &fakeVoters{voters: tc.voters, caughtUp: tc.caughtUp, contact: heard("n2", "n3")}
+			v := &fakeVoters{voters: tc.voters, caughtUp: tc.caughtUp, contact: heard("n2", "n3", "n4")}
 			var updated []string
 			r := &Reconciler{
 				Self:    Tags{NodeID: "n1", ClusterName: "C", BrokerGroup: "g"},
