@@ -5,6 +5,7 @@ package survey
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -58,15 +59,15 @@ func askAll(ctx context.Context, addrs []string, timeout time.Duration, wanted f
 	// firstHand has each address that was asked, and is false if only another broker group has named it.
 	firstHand, ids, answering := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	waiting := 0
-	ask := func(addr string, first bool) {
+	ask := func(addr string, first bool, brokerGroupID string) {
 		was, asked := firstHand[addr]
 		if firstHand[addr] = was || first; !asked {
 			waiting++
-			go func() { answers <- askNode(ctx, addr, timeout) }()
+			go func() { answers <- askMember(ctx, addr, timeout, brokerGroupID) }()
 		}
 	}
 	for _, addr := range addrs {
-		ask(addr, true)
+		ask(addr, true, "")
 	}
 	for ; waiting > 0; waiting-- {
 		n := <-answers
@@ -77,13 +78,13 @@ func askAll(ctx context.Context, addrs []string, timeout time.Duration, wanted f
 		ids[n.Status.NodeID], answering[n.Status.BrokerGroup] = true, true
 		for _, p := range n.Status.Peers {
 			if p.ClientAddr != "" && !n.Status.gone(p) && !ids[p.NodeID] && wanted(n.Status.BrokerGroup) {
-				ask(p.ClientAddr, true) // at once: a silent node holds up no other
+				ask(p.ClientAddr, true, n.Status.BrokerGroupID) // at once: a silent node holds up no other
 			}
 		}
 		for _, g := range n.Status.BrokerGroups {
 			for _, p := range g.Nodes {
 				if !ids[p.NodeID] && wanted(g.Name) {
-					ask(p.ClientAddr, false)
+					ask(p.ClientAddr, false, "")
 				}
 			}
 		}
@@ -148,6 +149,19 @@ func Sort(nodes []Node) []Node {
 		return a.Status != nil && b.Status != nil && a.Status.NodeID == b.Status.NodeID &&
 			a.Status.BrokerGroupID == b.Status.BrokerGroupID
 	})
+}
+
+// askMember asks an address that a node of a broker group has named. A node of an unrelated cluster counts as silent,
+// so that no command acts on that cluster (Copy-Harms-Nothing). With the id "", any response counts.
+func askMember(ctx context.Context, addr string, timeout time.Duration, brokerGroupID string) Node {
+	n := askNode(ctx, addr, timeout)
+	if n.Status == nil || n.Status.BrokerGroupID == "" || brokerGroupID == "" ||
+		clusterid.Related(n.Status.BrokerGroupID, brokerGroupID) {
+		return n
+	}
+	err := fmt.Errorf("node %s responds there, but %w (%s)", n.Status.NodeID, client.ErrOtherCluster,
+		n.Status.BrokerGroupID)
+	return Node{Address: addr, Error: err.Error(), Cause: err}
 }
 
 func askNode(ctx context.Context, addr string, timeout time.Duration) Node {

@@ -84,6 +84,56 @@ func TestDrillWithTheAddressesOfProduction(t *testing.T) {
 	expectHarmless("leads to another cluster")
 }
 
+// The restored node meets the drill's empty node first, and then it contacts production.
+func TestDrillWithTheJoinListOfProduction(t *testing.T) {
+	t.Parallel()
+	production, drill, empty, place := newLoneNode(t), newLoneNode(t), newLoneNode(t), t.TempDir()
+	production.start()
+	production.run("live\n", "produce --topic t")
+	production.run("", "cluster backup "+place)
+	drill.restore(place)
+	empty.launch("--node-id=r2", "--bootstrap-expect=0", "--join", loopback(drill.port+2))
+	testkit.Eventually(t, "the empty node runs", func() bool { return nodeStatusOf(empty.address) != nil })
+	drill.launch("--bootstrap-expect=0", "--join", loopback(empty.port+2)+","+loopback(production.port+2))
+
+	testkit.Eventually(t, "production refuses the drill", func() bool {
+		status := nodeStatusOf(production.address)
+		return status != nil && len(status.Refused) > 0
+	})
+	drill.run("", "cluster wait --nodes r2 --timeout 1m")
+	if peers := nodeStatusOf(production.address).Peers; len(peers) != 1 {
+		t.Errorf("production knows the nodes %+v", peers)
+	}
+	drill.kill()
+	empty.kill()
+	production.run("still live\n", "produce --topic t")
+}
+
+// The other cluster has the higher term, so its node would count as the leader.
+func TestToolsLeaveAnotherClusterAtTheAddressOfAMember(t *testing.T) {
+	t.Parallel()
+	production, other := newLoneNode(t), newLoneNode(t)
+	production.start()
+	other.launch("--node-id=n2", "--bootstrap-expect=0", "--never-vote", "--join", loopback(production.port+2))
+	production.run("", "cluster wait --nodes n2 --timeout 1m")
+	other.kill()
+	production.kill() // Otherwise it would fill the empty data folder.
+	other.dir = t.TempDir()
+	other.start("--node-id=n2")
+	production.start()
+	own := nodeStatusOf(production.address)
+	for nodeStatusOf(other.address).Term <= own.Term {
+		other.kill()
+		other.start("--node-id=n2")
+	}
+
+	production.run("", "cluster backup "+t.TempDir(), own.BrokerGroupID)
+	out, _, _ := runPatiently(t, "", production.args("cluster status")...)
+	if want := "node n2 responds there, but it belongs to another cluster"; !strings.Contains(out, want) {
+		t.Errorf("the status does not say %q:\n%s", want, out)
+	}
+}
+
 // The second cluster starts first, so it cannot know whose address it publishes.
 func TestToolsCheckTheClusterBehindAnAddress(t *testing.T) {
 	t.Parallel()
