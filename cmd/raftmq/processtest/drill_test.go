@@ -84,29 +84,37 @@ func TestDrillWithTheAddressesOfProduction(t *testing.T) {
 	expectHarmless("leads to another cluster")
 }
 
-// The restored node meets the drill's empty node first, and then it contacts production.
+// Production is down, and one of its nodes waits with an empty data folder.
 func TestDrillWithTheJoinListOfProduction(t *testing.T) {
 	t.Parallel()
-	production, drill, empty, place := newLoneNode(t), newLoneNode(t), newLoneNode(t), t.TempDir()
+	production, wiped, drill, further := newLoneNode(t), newLoneNode(t), newLoneNode(t), newLoneNode(t)
+	place := t.TempDir()
+	gossip := func(n *loneNode) string { return loopback(n.port + 2) }
+	joinProduction := []string{"--bootstrap-expect=0", "--join", gossip(wiped) + "," + gossip(production)}
 	production.start()
-	production.run("live\n", "produce --topic t")
 	production.run("", "cluster backup "+place)
-	drill.restore(place)
-	empty.launch("--node-id=r2", "--bootstrap-expect=0", "--join", loopback(drill.port+2))
-	testkit.Eventually(t, "the empty node runs", func() bool { return nodeStatusOf(empty.address) != nil })
-	drill.launch("--bootstrap-expect=0", "--join", loopback(empty.port+2)+","+loopback(production.port+2))
+	production.kill()
+	wiped.launch(append(joinProduction, "--node-id=n2")...)
+	testkit.Eventually(t, "the wiped node runs", func() bool { return nodeStatusOf(wiped.address) != nil })
 
-	testkit.Eventually(t, "production refuses the drill", func() bool {
-		status := nodeStatusOf(production.address)
-		return status != nil && len(status.Refused) > 0
-	})
+	drill.restore(place)
+	drill.start(joinProduction...)
+	further.launch("--node-id=r2", "--bootstrap-expect=0", "--join", gossip(drill))
 	drill.run("", "cluster wait --nodes r2 --timeout 1m")
-	if peers := nodeStatusOf(production.address).Peers; len(peers) != 1 {
-		t.Errorf("production knows the nodes %+v", peers)
+	production.start()
+	expectMembers := func(n *loneNode, want string) {
+		t.Helper()
+		var ids []string
+		for _, peer := range nodeStatusOf(n.address).Peers {
+			ids = append(ids, peer.NodeID)
+		}
+		if got := strings.Join(ids, " "); got != want {
+			t.Fatalf("the node at %s knows %s, want %s", n.address, got, want)
+		}
 	}
-	drill.kill()
-	empty.kill()
-	production.run("still live\n", "produce --topic t")
+	expectMembers(drill, "n1 r2")
+	production.run("", "cluster wait --nodes n2 --timeout 1m")
+	expectMembers(production, "n1 n2")
 }
 
 // The other cluster has the higher term, so its node would count as the leader.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/config"
+	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/raftnode"
@@ -55,6 +56,36 @@ func OpenGossip(
 		return nil, fmt.Errorf("--gossip-address %s: %w", cfg.GossipAddress, err)
 	}
 	return members, nil
+}
+
+// join contacts the nodes of --join, unless that list may be production's (Copy-Harms-Nothing). Whenever a node of
+// production had an empty data folder, it could join the copy. A copy of one node needs no list, because new nodes
+// contact it.
+func (r *Replica) join() {
+	if !r.isLoneCopy() {
+		r.members.KeepJoining(r.cfg.Join)
+		return
+	}
+	r.run(func(ctx context.Context) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.caughtUp: // Only now do the tables show all broker groups.
+		}
+		if r.tables.Directory().Several() {
+			r.members.KeepJoining(r.cfg.Join)
+			return
+		}
+		r.logger.Info("this node ignores --join, because it is the only member of a cluster that was restored "+
+			"without --replace; new nodes must name this node in their own list", "join", r.cfg.Join)
+	})
+}
+
+// isLoneCopy reports whether this node is the only member of a home group that was restored without --replace. After a
+// recovery, it must find the former members, so that they end (Newer-Generation-Wins).
+func (r *Replica) isLoneCopy() bool {
+	return len(r.tables.OriginalAddresses()) > 0 && len(r.peers.Members()) == 1 && r.cfg.FurtherTo() == "" &&
+		!clusterid.IsSuccessor(r.folder.Identity().BrokerGroupID)
 }
 
 // announce changes what gossip says about this node, unless the replica is stopping.
