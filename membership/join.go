@@ -52,8 +52,8 @@ func joinError(addr string, err error) error {
 	return fmt.Errorf("membership: join %s: %w", addr, err)
 }
 
-// KeepJoining retries Join in the background until it has exchanged states with another node,
-// and again whenever it is alone. A later call replaces the addresses.
+// KeepJoining retries Join in the background until it has exchanged states with another node and knows a node with
+// data, and again whenever it is alone. A later call replaces the addresses.
 func (m *Membership) KeepJoining(addrs []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -123,14 +123,27 @@ func (m *Membership) joinTargets(hasJoined bool) (addrs []string, need bool) {
 		// have found the other one dead.
 		return alive, true
 	}
-	if !hasJoined {
+	switch {
+	case !hasJoined:
 		// A gossip packet has named a member, but that does not replace a join. After a restart, the members ignore
 		// this node's tags until it has received and refuted those of its former process.
-		targets := slices.Concat(addrs, alive)
-		slices.Sort(targets)
-		return slices.Compact(targets), true
+		addrs = slices.Concat(addrs, alive)
+	case !m.knowsData():
+		// Empty nodes that have met only each other keep looking, because a restored node may start later and
+		// contact no node.
+		addrs = slices.Concat(addrs, alive, m.table.peers(Failed))
+	default:
+		return nil, false
 	}
-	return nil, false
+	slices.Sort(addrs)
+	return slices.Compact(addrs), true
+}
+
+// knowsData reports whether this node, or another known node of its broker group, has the data of a cluster.
+func (m *Membership) knowsData() bool {
+	return slices.ContainsFunc(m.Members(), func(other Member) bool {
+		return other.BrokerGroup == m.cfg.Tags.BrokerGroup && (other.HasData || other.ClusterID != "")
+	})
 }
 
 // quietStart is how long nodes that start together may fail to reach each other before that is

@@ -55,7 +55,7 @@ func TestOwnResponseUnderAnotherNameIsNoJoin(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
 		a, b, _ := three(t)
-		alias := strings.Replace(addr(a), "127.0.0.1", "[::ffff:127.0.0.1]", 1)
+		alias := "[::ffff:" + strings.Replace(addr(a), ":", "]:", 1)
 		for address, want := range map[string]bool{alias: false, addr(b): true} {
 			answered, hasReachedMember, err := a.join([]string{address})
 			if answered != 1 || hasReachedMember != want || err != nil {
@@ -93,5 +93,25 @@ func TestEmptyNodeDoesNotMergeTwoClusters(t *testing.T) {
 				t.Errorf("%s sees %s, want %s", m.nodeID, got, members)
 			}
 		}
+	})
+}
+
+// A restored node may use no join list, and may start last.
+func TestEmptyNodesKeepLookingForANodeWithData(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		l := testkit.Listen(t) // a free port, for the node that comes later
+		later := l.Addr().String()
+		l.Close()
+		b, _ := open(t, tags("n2"))
+		c, _ := open(t, tags("n3"))
+		for _, m := range []*Membership{b, c} {
+			m.KeepJoining([]string{later, addr(b), addr(c)})
+		}
+		wantView(t, b, "n2=alive n3=alive")
+		time.Sleep(time.Minute)
+
+		restored, _ := open(t, generation("n1", "restored"), func(c *Config) { c.BindAddr = later })
+		wantView(t, restored, "n1=alive n2=alive n3=alive")
 	})
 }
