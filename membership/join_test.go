@@ -96,7 +96,7 @@ func TestEmptyNodeDoesNotMergeTwoClusters(t *testing.T) {
 	})
 }
 
-// A restored node may use no join list, and may start last.
+// A restored node may use no join list, and may start last. A node of its original has failed.
 func TestEmptyNodesKeepLookingForANodeWithData(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
@@ -105,10 +105,14 @@ func TestEmptyNodesKeepLookingForANodeWithData(t *testing.T) {
 		l.Close()
 		b, _ := open(t, tags("n2"))
 		c, _ := open(t, tags("n3"))
+		original, _ := open(t, generation("n4", "original"))
 		for _, m := range []*Membership{b, c} {
-			m.KeepJoining([]string{later, addr(b), addr(c)})
+			m.KeepJoining([]string{later, addr(b), addr(c), addr(original)})
 		}
-		wantView(t, b, "n2=alive n3=alive")
+		wantView(t, b, "n2=alive n3=alive n4=alive")
+		wantView(t, c, "n2=alive n3=alive n4=alive")
+		original.Close()
+		wantView(t, b, "n2=alive n3=alive n4=failed")
 		time.Sleep(time.Minute)
 
 		restored, _ := open(t, generation("n1", "restored"), func(c *Config) { c.BindAddr = later })
