@@ -35,7 +35,7 @@ func (d Decision) String() string {
 // configured with their exact number: if there are more nodes, and two of them see different
 // subsets of the others, no rule that uses gossip alone is safe.
 func Bootstrap(self Tags, members []Member, expect int) (decision Decision, reason string) {
-	if self.HasData || self.ClusterID != "" {
+	if self.holdsData() {
 		return NeverHere, "this node holds data of a cluster and starts from that data"
 	}
 	if expect <= 0 {
@@ -46,7 +46,7 @@ func Bootstrap(self Tags, members []Member, expect int) (decision Decision, reas
 		if m.ClusterName != self.ClusterName || m.BrokerGroup != self.BrokerGroup || m.NodeID == self.NodeID {
 			continue
 		}
-		if m.HasData || m.ClusterID != "" {
+		if m.holdsData() {
 			// Its state does not matter: even if it is down, its data must not be ignored.
 			return Wait, fmt.Sprintf("node %s (%s) holds data of a cluster: waiting to be added to that one", m.NodeID,
 				m.State)
@@ -112,7 +112,7 @@ func CheckBrokerName(self Tags, members []Member, refused []Refused) error {
 	}
 	var err error
 	for _, m := range met {
-		hasData := m.HasData || m.ClusterID != ""
+		hasData := m.holdsData()
 		switch {
 		case m.ClusterName != self.ClusterName:
 		case m.Home() == self.Home() && m.BrokerGroup == self.BrokerGroup && hasData:

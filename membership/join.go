@@ -142,7 +142,7 @@ func (m *Membership) joinTargets(hasJoined bool) (addrs []string, need bool) {
 // knowsData reports whether this node, or another living node of its broker group, has the data of a cluster.
 func (m *Membership) knowsData() bool {
 	return slices.ContainsFunc(m.Members(), func(other Member) bool {
-		return other.Lives() && other.BrokerGroup == m.cfg.Tags.BrokerGroup && (other.HasData || other.ClusterID != "")
+		return other.Lives() && other.BrokerGroup == m.cfg.Tags.BrokerGroup && other.holdsData()
 	})
 }
 

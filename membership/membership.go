@@ -67,6 +67,9 @@ type Tags struct {
 	HomeGroup, HomeID string
 }
 
+// holdsData reports whether the node has the data of a cluster.
+func (t Tags) holdsData() bool { return t.HasData || t.ClusterID != "" }
+
 // State of a member as gossip sees it.
 type State string
 
