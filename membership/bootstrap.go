@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -70,6 +71,17 @@ func Bootstrap(self Tags, members []Member, expect int) (decision Decision, reas
 	default:
 		return Wait, fmt.Sprintf("node %s has the lowest id of %s and bootstraps", first, names(set))
 	}
+}
+
+// TwoClusters returns why a node must not bootstrap although it knows no member with data: its join list leads to two
+// clusters, so it has joined neither. It returns "" otherwise.
+func TwoClusters(refused []Refused) string {
+	for _, r := range refused {
+		if errors.Is(r.Reason, ErrTwoClusters) {
+			return strings.TrimPrefix(r.Reason.Error(), "membership: ")
+		}
+	}
+	return ""
 }
 
 // BootstrapSet are the nodes of the first configuration, by id: what the node for which

@@ -97,14 +97,12 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	var first error
 	hasEmpty, hasUnrelated := false, false
 	for _, n := range nodes {
-		if n.State == memberlist.StateDead || n.State == memberlist.StateLeft {
+		if isGone(n) {
 			continue
 		}
 		m, _, err := member(n)
 		if err == nil {
-			d.t.mu.Lock()
-			err = d.t.checkLocked(m)
-			d.t.mu.Unlock()
+			err = d.t.check(m)
 		}
 		switch {
 		case err != nil:
@@ -224,6 +222,10 @@ func (t *table) alive(n *memberlist.Node, joined bool) {
 			m.Version)
 	}
 	signal(t.wake)
+}
+
+func isGone(n *memberlist.Node) bool {
+	return n.State == memberlist.StateDead || n.State == memberlist.StateLeft
 }
 
 // member reads a node. On error its id and address are still there.

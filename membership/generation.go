@@ -31,10 +31,7 @@ func (m *Membership) Met(nodeID, address, id string) {
 		GossipAddr: address,
 	}
 	m.table.noteSuccessor(other)
-	m.table.mu.Lock()
-	err := m.table.checkLocked(other)
-	m.table.mu.Unlock()
-	if err != nil {
+	if err := m.table.check(other); err != nil {
 		m.table.refuse(refusal{other, err})
 	}
 }

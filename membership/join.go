@@ -16,26 +16,42 @@ func (m *Membership) Join(addrs []string) (int, error) {
 	return answered, err
 }
 
+// Invite joins the node at an address that an operator has named, without the precautions of careful_join.go.
+func (m *Membership) Invite(addr string) error {
+	if _, err := m.list.Join([]string{addr}); err != nil {
+		return joinError(addr, err)
+	}
+	return nil
+}
+
 // join is Join, and also reports whether the gossip address of another living member has responded. A response at any
 // other address can be this node's own, because a host name in the list can stand for this node.
 func (m *Membership) join(addrs []string) (answered int, hasReachedMember bool, _ error) {
 	var errs []error
-	for _, a := range addrs {
-		if m.ctx.Err() != nil {
-			return answered, hasReachedMember, ErrClosed
+	joinOne := func(addr string) {
+		if m.ctx.Err() != nil || m.own[addr] {
+			return
 		}
-		if m.own[a] {
-			continue
-		}
-		n, err := m.list.Join([]string{a})
+		n, err := m.list.Join([]string{addr})
 		answered += n
 		if err != nil {
-			errs = append(errs, joinError(a, err))
-		} else if slices.Contains(m.table.peers(Alive), a) {
+			errs = append(errs, joinError(addr, err))
+		} else if slices.Contains(m.table.peers(Alive), addr) {
 			hasReachedMember = true
 		}
 	}
-	if answered > 0 {
+	if m.isCareful() {
+		withheld := m.joinCarefully(addrs, joinOne)
+		errs = append(errs, withheld...)
+	} else {
+		for _, addr := range addrs {
+			joinOne(addr)
+		}
+	}
+	switch {
+	case m.ctx.Err() != nil:
+		return answered, hasReachedMember, ErrClosed
+	case answered > 0:
 		return answered, hasReachedMember, nil
 	}
 	return 0, false, errors.Join(errs...)
@@ -59,6 +75,13 @@ func (m *Membership) KeepJoining(addrs []string) {
 	defer m.mu.Unlock()
 	m.mu.joinAddrs = append([]string(nil), addrs...)
 	signal(m.wakeJoin)
+}
+
+// joinList returns a copy of the addresses of KeepJoining.
+func (m *Membership) joinList() []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.mu.joinAddrs)
 }
 
 // rejoin is the loop of KeepJoining. While this node must join, it retries with growing pauses;
@@ -129,8 +152,8 @@ func (m *Membership) joinTargets(hasJoined bool) (addrs []string, need bool) {
 		// this node's tags until it has received and refuted those of its former process.
 		addrs = slices.Concat(addrs, alive)
 	case !m.knowsData():
-		// Empty nodes that have met only each other keep looking, because a restored node may start later and
-		// contact no node.
+		// Empty nodes that have met only each other keep looking, because a restored node may start later, and it
+		// does not contact them (ErrNotSought).
 		addrs = slices.Concat(addrs, alive, m.table.peers(Failed))
 	default:
 		return nil, false

@@ -54,7 +54,8 @@ func TestRestartedNodeJoinsAlthoughItHasHeardOfAMember(t *testing.T) {
 func TestOwnResponseUnderAnotherNameIsNoJoin(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
-		a, b, _ := three(t)
+		a, _ := open(t, generation("n1", "live"))
+		b, _ := open(t, generation("n2", "live"))
 		alias := "[::ffff:" + strings.Replace(addr(a), ":", "]:", 1)
 		for address, want := range map[string]bool{alias: false, addr(b): true} {
 			answered, hasReachedMember, err := a.join([]string{address})
@@ -96,7 +97,7 @@ func TestEmptyNodeDoesNotMergeTwoClusters(t *testing.T) {
 	})
 }
 
-// A restored node may use no join list, and may start last. A node of its original has failed.
+// A restored node does not contact these nodes, and may start last. A node of its original has failed.
 func TestEmptyNodesKeepLookingForANodeWithData(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {

@@ -65,6 +65,8 @@ type Tags struct {
 	// HomeGroup names the cluster's home group, and HomeID is the first id of that group once the node knows it. Both
 	// are empty on the nodes of the home group.
 	HomeGroup, HomeID string
+	// HasJoinList: while the node has no data, it looks for its cluster by itself. Nodes before 0.6 do not announce it.
+	HasJoinList bool
 }
 
 // holdsData reports whether the node has the data of a cluster.
@@ -118,6 +120,8 @@ type Config struct {
 	// when a node id is in use twice. It runs on the goroutine of OnChange, at most once in 30 s
 	// for the same node and reason.
 	OnRefused func(Member, error)
+	// Copy is asked before each join of a node with data. nil: the cluster is no restored copy.
+	Copy Copy
 
 	// Keys encrypt gossip, 16, 24 or 32 bytes each; the first one is used for what is sent. None: plain gossip.
 	Keys [][]byte

@@ -236,7 +236,13 @@ func (t *table) inConflict(now time.Time) bool {
 	return now.Before(t.mu.conflictUntil)
 }
 
-// checkLocked returns why m may not be a member.
+// check returns why m may not be a member.
+func (t *table) check(m Member) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.checkLocked(m)
+}
+
 func (t *table) checkLocked(m Member) error {
 	own := &t.mu.self
 	switch further := m.HomeGroup != "" || own.HomeGroup != ""; {

@@ -46,8 +46,9 @@ const (
 	flagFull    = 4
 	flagFetches = 8
 	flagDrains  = 16
-	flagKeys    = 32 // Tags.Decrypts
-	flagNoVote  = 64 // Tags.NeverVotes
+	flagKeys    = 32  // Tags.Decrypts
+	flagNoVote  = 64  // Tags.NeverVotes
+	flagJoins   = 128 // Tags.HasJoinList
 )
 
 // textTag is a field whose value is text.
@@ -107,6 +108,9 @@ func encodeTags(t Tags, leaving bool) ([]byte, error) {
 	}
 	if t.NeverVotes {
 		flags |= flagNoVote
+	}
+	if t.HasJoinList {
+		flags |= flagJoins
 	}
 	b = appendNumber(b, tagExpect, uint64(t.BootstrapExpect))
 	b = appendNumber(b, tagFlags, flags)
@@ -174,6 +178,7 @@ func decodeTags(nodeID string, b []byte) (t Tags, leaving bool, err error) {
 				t.Draining = num&flagDrains != 0
 				t.Decrypts = num&flagKeys != 0
 				t.NeverVotes = num&flagNoVote != 0
+				t.HasJoinList = num&flagJoins != 0
 			case tagTerm:
 				t.LeaderTerm = num
 			case tagLevel, tagClusterLevel:

@@ -15,7 +15,7 @@ import (
 // readmit helps a node to become a member. Leader only.
 func (o *Service) readmit(ctx context.Context, req api.ReadmitRequest) (api.ReadmitAnswer, error) {
 	if req.Gossip != "" {
-		if _, err := o.cfg.Members.Join([]string{req.Gossip}); err != nil {
+		if err := o.cfg.Members.Invite(req.Gossip); err != nil {
 			// memberlist's has several lines
 			return api.ReadmitAnswer{}, fmt.Errorf("%w: %s", ErrRefused, strings.Join(strings.Fields(err.Error()), " "))
 		}

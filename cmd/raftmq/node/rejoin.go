@@ -42,7 +42,7 @@ func (n *node) rejoin(ctx context.Context, why error) error {
 	if err != nil {
 		return fmt.Errorf("%w; %w", why, err)
 	}
-	members, err := replica.OpenGossip(n.cfg, id, true, n.logger)
+	members, err := replica.OpenGossip(n.cfg, id, true, nil, n.logger)
 	if err != nil {
 		return fmt.Errorf("%w; %w", why, err)
 	}

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"raftmq/cmd/raftmq/config"
-	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
 
@@ -18,9 +19,10 @@ import (
 
 const checkClocksEvery = time.Second
 
-// OpenGossip announces the node of a data folder. hasData says that the folder has Raft's state.
+// OpenGossip announces the node of a data folder. hasData says that the folder has Raft's state. tables is nil if the
+// data is damaged.
 func OpenGossip(
-	cfg *config.Node, id datadir.Identity, hasData bool, logger hclog.Logger,
+	cfg *config.Node, id datadir.Identity, hasData bool, tables *metadata.Tables, logger hclog.Logger,
 ) (*membership.Membership, error) {
 	raftAddr := cfg.RaftAdvertise
 	if cfg.NeverVote && id.Level < command.LevelNeverVote {
@@ -31,6 +33,7 @@ func OpenGossip(
 		AdvertiseAddr: cfg.GossipAdvertise,
 		Logger:        logger,
 		Now:           cfg.Now,
+		Copy:          origin{tables: tables, hadData: hasData},
 		Tags: membership.Tags{
 			NodeID:          cfg.NodeID,
 			ClusterName:     cfg.ClusterName,
@@ -46,6 +49,7 @@ func OpenGossip(
 			Incarnation:     id.Incarnation,
 			BootstrapExpect: cfg.BootstrapExpect,
 			NeverVotes:      cfg.NeverVote,
+			HasJoinList:     len(cfg.Join) > 0,
 			HasData:         hasData,
 			FetchesLog:      true, // Leaders of earlier releases send no snapshot to a node without it.
 			Level:           int(command.Newest),
@@ -58,34 +62,27 @@ func OpenGossip(
 	return members, nil
 }
 
-// join contacts the nodes of --join, unless that list may be production's (Copy-Harms-Nothing). Whenever a node of
-// production had an empty data folder, it could join the copy. A copy of one node needs no list, because new nodes
-// contact it.
-func (r *Replica) join() {
-	if !r.isLoneCopy() {
-		r.members.KeepJoining(r.cfg.Join)
-		return
-	}
-	r.run(func(ctx context.Context) {
-		select {
-		case <-ctx.Done():
-			return
-		case <-r.caughtUp: // Only now do the tables show all broker groups.
-		}
-		if r.tables.Directory().Several() {
-			r.members.KeepJoining(r.cfg.Join)
-			return
-		}
-		r.logger.Info("this node ignores --join, because it is the only member of a cluster that was restored "+
-			"without --replace; new nodes must name this node in their own list", "join", r.cfg.Join)
-	})
+// origin tells gossip from the tables whether this node belongs to a restored copy. A node whose data is damaged, or
+// was set aside, has no tables, and must assume that it does (Copy-Harms-Nothing).
+type origin struct {
+	tables  *metadata.Tables // nil while the data is damaged
+	hadData bool             // at the start
 }
 
-// isLoneCopy reports whether this node is the only member of a home group that was restored without --replace. After a
-// recovery, it must find the former members, so that they end (Newer-Generation-Wins).
-func (r *Replica) isLoneCopy() bool {
-	return len(r.tables.OriginalAddresses()) > 0 && len(r.peers.Members()) == 1 && r.cfg.FurtherTo() == "" &&
-		!clusterid.IsSuccessor(r.folder.Identity().BrokerGroupID)
+// IsCopy implements membership.Copy.
+func (o origin) IsCopy() bool {
+	if o.tables == nil {
+		return true
+	}
+	_, isFormed := o.tables.Settings()
+	return !o.hadData && !isFormed || len(o.tables.OriginalAddresses()) > 0
+}
+
+// HasMember implements membership.Copy.
+func (o origin) HasMember(node membership.Tags) bool {
+	return o.tables != nil && slices.ContainsFunc(o.tables.Nodes(), func(member metadata.Node) bool {
+		return member.ID == node.NodeID && member.RaftAddr == node.RaftAddr
+	})
 }
 
 // announce changes what gossip says about this node, unless the replica is stopping.
@@ -152,6 +149,9 @@ func (r *Replica) bootstrap(ctx context.Context) {
 			_, _ = r.members.Join(r.cfg.Join)
 			joined = true
 			continue
+		}
+		if why := membership.TwoClusters(r.members.Refused()); why != "" {
+			decision, reason = membership.Wait, why
 		}
 		if why := cmp.Or(home.waitsFor(ctx, decision), r.waitsForHost(ctx, decision)); why != "" {
 			decision, reason = membership.Wait, why

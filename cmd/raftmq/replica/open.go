@@ -50,7 +50,7 @@ func (r *Replica) openParts(maxConns int) (err error) {
 	if err := r.openRaft(staging, sizes); err != nil {
 		return err
 	}
-	if r.members, err = OpenGossip(r.cfg, r.folder.Identity(), r.raft.HasState(), r.logger); err != nil {
+	if r.members, err = OpenGossip(r.cfg, r.folder.Identity(), r.raft.HasState(), r.tables, r.logger); err != nil {
 		return err
 	}
 	r.opened = append(r.opened, r.members.Close)

@@ -229,7 +229,7 @@ func (r *Replica) Start() error {
 	r.every(greetEvery, r.greetNonvoters)
 	r.every(checkClocksEvery, r.peers.CheckClocks)
 	if len(r.cfg.Join) > 0 {
-		r.join()
+		r.members.KeepJoining(r.cfg.Join)
 	}
 	if !r.raft.HasState() {
 		r.run(r.bootstrap)

@@ -1,0 +1,168 @@
+package membership
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"raftmq/scripts/testkit"
+)
+
+// restoredCopy has the ids of the copy's members.
+type restoredCopy []string
+
+func (restoredCopy) IsCopy() bool               { return true }
+func (c restoredCopy) HasMember(node Tags) bool { return slices.Contains(c, node.NodeID) }
+
+func asCopy(members ...string) func(*Config) {
+	return func(c *Config) { c.Copy = restoredCopy(members) }
+}
+
+func withJoinList(id string) Tags {
+	t := tags(id)
+	t.HasJoinList = true
+	return t
+}
+
+func furtherGroup(id string) Tags {
+	t := generation(id, "further")
+	t.BrokerGroup, t.HomeGroup = "b", "g"
+	return t
+}
+
+func refusedFor(m *Membership, reason error) bool {
+	return slices.ContainsFunc(m.Refused(), func(r Refused) bool { return errors.Is(r.Reason, reason) })
+}
+
+// The copy n1 has the join list, and the first node of the list must know it or not.
+func TestWhomACopyJoins(t *testing.T) {
+	t.Parallel()
+	otherName := generation("n3", "other")
+	otherName.ClusterName = "Other"
+	for name, tc := range map[string]struct {
+		list    []Tags
+		members []string
+		refused error
+	}{
+		"its own member":                 {list: []Tags{generation("n2", "copy"), generation("n3", "live")}},
+		"a restored further group":       {list: []Tags{furtherGroup("n2")}},
+		"an empty node without a list":   {list: []Tags{tags("n2")}},
+		"the same beside another name":   {list: []Tags{tags("n2"), otherName}},
+		"its wiped member":               {list: []Tags{withJoinList("n2")}, members: []string{"n2"}},
+		"an empty node with a list":      {list: []Tags{withJoinList("n2")}, refused: ErrNotSought},
+		"an empty node of production":    {list: []Tags{tags("n2"), generation("n3", "live")}, refused: ErrTwoClusters},
+		"a node of production with data": {list: []Tags{generation("n2", "live")}, refused: ErrOtherCluster},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testkit.Bubble(t, func(t *testing.T) {
+				var nodes []*Membership
+				var addrs []string
+				for _, tags := range tc.list {
+					m, _ := open(t, tags)
+					nodes, addrs = append(nodes, m), append(addrs, addr(m))
+				}
+				restored, _ := open(t, generation("n1", "copy"), asCopy(tc.members...))
+				restored.KeepJoining(addrs)
+				if tc.refused == nil {
+					wantView(t, nodes[0], "n1=alive n2=alive")
+					return
+				}
+				time.Sleep(time.Minute)
+				// The search for a broker group tries one address at a time.
+				if _, err := restored.Join(addrs[:1]); !errors.Is(err, tc.refused) || !refusedFor(restored, tc.refused) {
+					t.Errorf("Join returns %v, and the refusals are %+v", err, restored.Refused())
+				}
+				if view(restored) != "n1=alive" || view(nodes[0]) != "n2=alive" || len(nodes[0].Refused()) > 0 {
+					t.Errorf("the copy sees %s, and n2 sees %s and refuses %+v", view(restored), view(nodes[0]),
+						nodes[0].Refused())
+				}
+			})
+		})
+	}
+}
+
+func TestCopyMeetsAnotherGenerationOfItself(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		former, _ := open(t, generation("n2", "copy"))
+		recovered, _ := open(t, generation("n1", "copy-2-aa"), asCopy())
+		recovered.KeepJoining([]string{addr(former)})
+		testkit.Eventually(t, "the former member finds its successor", func() bool {
+			_, met := former.Successor()
+			return met
+		})
+	})
+}
+
+func TestEmptyNodeJoinsNeitherOfTwoClusters(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		production, _ := open(t, generation("n1", "live"))
+		drill, _ := open(t, generation("n2", "copy"), asCopy())
+		empty, _ := open(t, withJoinList("n3"))
+		empty.KeepJoining([]string{addr(drill), addr(production)})
+		time.Sleep(time.Minute)
+		if got := view(production) + " " + view(drill) + " " + view(empty); got != "n1=alive n2=alive n3=alive" {
+			t.Fatalf("the nodes have met: %s", got)
+		}
+		if TwoClusters(empty.Refused()) == "" {
+			t.Errorf("the node may bootstrap; its refusals are %+v", empty.Refused())
+		}
+
+		drill.Close()
+		wantView(t, production, "n1=alive n3=alive")
+	})
+}
+
+// The nodes of two generations, and a cluster with another name, leave no doubt about the cluster.
+func TestEmptyNodeJoinsTheOnlyClusterWithItsName(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		otherName := generation("n4", "other")
+		otherName.ClusterName = "Other"
+		other, _ := open(t, otherName)
+		former, _ := open(t, generation("n2", "live"))
+		recovered, _ := open(t, generation("n1", "live-2-aa"))
+		empty, _ := open(t, withJoinList("n3"))
+		empty.KeepJoining([]string{addr(other), addr(former), addr(recovered)})
+		wantView(t, recovered, "n1=alive n3=alive")
+	})
+}
+
+func TestOperatorInvitesANodeIntoACopy(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		restored, _ := open(t, generation("n1", "copy"), asCopy())
+		empty, _ := open(t, withJoinList("n2"))
+		if err := restored.Invite(addr(empty)); err != nil {
+			t.Fatal(err)
+		}
+		wantView(t, empty, "n1=alive n2=alive")
+	})
+}
+
+func TestScoutReadsEachKindOfGossip(t *testing.T) {
+	t.Parallel()
+	plain, mixed, strict := func(*Config) {}, withKeys(true, oldKey), withKeys(false, oldKey)
+	for name, modes := range map[string][2]func(*Config){
+		"plain to mixed": {plain, mixed}, "mixed to plain": {mixed, plain}, "mixed to strict": {mixed, strict},
+		"strict to mixed": {strict, mixed}, "strict to strict": {strict, strict},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testkit.Bubble(t, func(t *testing.T) {
+				reader, _ := open(t, tags("n1"), modes[0])
+				other, _ := open(t, generation("n2", "live"), modes[1])
+				seen, err := reader.scout(addr(other))
+				if err != nil || len(seen) != 1 || len(seen[0].nodes) != 1 || seen[0].nodes[0].ClusterID != "live" {
+					t.Fatalf("scout = %+v, %v", seen, err)
+				}
+				if view(other) != "n2=alive" || len(other.Refused()) > 0 {
+					t.Errorf("n2 sees %s and refuses %+v", view(other), other.Refused())
+				}
+			})
+		})
+	}
+}
