@@ -156,6 +156,7 @@ type NodeStatus struct {
 type BrokerGroupStatus struct {
 	Name  string       `json:"name"`
 	State string       `json:"state,omitempty"` // "retiring", or "" for an open one
+	ID    string       `json:"id,omitempty"`    // as the directory has it; nodes before 0.6 leave it out
 	Nodes []ListedNode `json:"nodes,omitempty"` // none for the node's own group, which has Peers
 }
 

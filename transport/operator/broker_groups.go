@@ -21,7 +21,7 @@ func (o *Service) addBrokerGroups(s *api.NodeStatus) {
 	silences := o.cfg.Silences()
 	for _, name := range d.NamesWith(s.BrokerGroup, s.HomeGroup) {
 		entry, _ := d.Entry(name)
-		g := api.BrokerGroupStatus{Name: name, State: string(entry.State)}
+		g := api.BrokerGroupStatus{Name: name, State: string(entry.State), ID: entry.ID}
 		if name != s.BrokerGroup {
 			g.Nodes = o.nodesOf(name)
 		}

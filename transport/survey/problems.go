@@ -17,6 +17,9 @@ import (
 // Problems says what is wrong and what to do, a sentence each.
 func Problems(nodes []Node) []string {
 	groups, text := Split(nodes), ""
+	if err := CheckOneCluster(nodes); err != nil {
+		text = err.Error() + "\n"
+	}
 	for _, g := range groups {
 		text += g.Says(problemText(g.Nodes))
 	}

@@ -84,7 +84,7 @@ func askAll(ctx context.Context, addrs []string, timeout time.Duration, wanted f
 		for _, g := range n.Status.BrokerGroups {
 			for _, p := range g.Nodes {
 				if !ids[p.NodeID] && wanted(g.Name) {
-					ask(p.ClientAddr, false, "")
+					ask(p.ClientAddr, false, g.ID)
 				}
 			}
 		}

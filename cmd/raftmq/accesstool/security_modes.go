@@ -37,6 +37,9 @@ func askSecured(ctx context.Context, addrs []string) (*securedNodes, error) {
 	if survey.FirstAnswer(nodes) == nil {
 		return nil, cli.NoLeader(nodes)
 	}
+	if err := survey.CheckOneCluster(nodes); err != nil {
+		return nil, err
+	}
 	s := &securedNodes{}
 	for _, n := range nodes {
 		var state api.SecurityState

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
@@ -28,7 +29,7 @@ func (s *scope) register(cmd *cobra.Command, usage string) {
 
 // ask surveys the nodes in the scope, of which at least one must answer.
 func (s scope) ask(ctx context.Context, addrs []string) ([]survey.Node, error) {
-	nodes, err := s.choose(survey.AskGroup(ctx, addrs, cli.AskTime, string(s)))
+	nodes, err := s.chooseInOneCluster(survey.AskGroup(ctx, addrs, cli.AskTime, string(s)))
 	if err == nil && survey.FirstAnswer(nodes) == nil {
 		err = cli.NoLeader(nodes)
 	}
@@ -44,6 +45,33 @@ func (s scope) askByFlags(cmd *cobra.Command, flags *cli.Flags) ([]survey.Node, 
 	ctx, cancel := cli.UntilSignal(cmd)
 	defer cancel()
 	return s.choose(survey.AskGroup(ctx, addrs, flags.Timeout, string(s)))
+}
+
+// askOneCluster is askByFlags for a command whose result would be wrong if it mixed two clusters.
+func (s scope) askOneCluster(cmd *cobra.Command, flags *cli.Flags) ([]survey.Node, error) {
+	nodes, err := s.askByFlags(cmd, flags)
+	return nodes, cmp.Or(err, survey.CheckOneCluster(nodes))
+}
+
+// chooseInOneCluster is choose for a command that must not act on the wrong cluster.
+func (s scope) chooseInOneCluster(nodes []survey.Node) ([]survey.Node, error) {
+	if err := survey.CheckOneCluster(nodes); err != nil {
+		return nil, err
+	}
+	return s.choose(nodes)
+}
+
+// checkTime is how long a command that needs no survey waits for silent nodes, only to compare their clusters.
+const checkTime = time.Second
+
+// firstOfOneCluster returns the status of any node at the addresses, or nil if no node responds. It fails if the
+// addresses lead to two clusters.
+func firstOfOneCluster(ctx context.Context, addrs []string) (*survey.Status, error) {
+	nodes := survey.Ask(ctx, addrs, checkTime, false)
+	if first := survey.FirstAnswer(nodes); first != nil {
+		return first, survey.CheckOneCluster(nodes)
+	}
+	return survey.First(ctx, addrs, cli.AskTime), nil
 }
 
 // choose leaves out the nodes of other groups.
@@ -71,7 +99,10 @@ func groupNames(s *survey.Status) string {
 
 // addresses returns those of the one broker group that a command is about: that of the scope, or that of a node.
 func (s scope) addresses(ctx context.Context, addrs []string, nodeID string) ([]string, error) {
-	first := survey.First(ctx, addrs, cli.AskTime)
+	first, err := firstOfOneCluster(ctx, addrs)
+	if err != nil {
+		return nil, err
+	}
 	if s == "" && (first == nil || len(first.BrokerGroups) == 0) {
 		return addrs, nil
 	}

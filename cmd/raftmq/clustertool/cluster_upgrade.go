@@ -48,7 +48,11 @@ groups, it asks the nodes of all, and then raises one broker group after the oth
 
 // upgrade raises all broker groups to the level that all of their nodes can apply, and answers as one group does.
 func upgrade(ctx context.Context, addrs []string, check bool) (all api.UpgradeAnswer, err error) {
-	if first := survey.First(ctx, addrs, cli.AskTime); first == nil || len(first.BrokerGroups) == 0 {
+	first, err := firstOfOneCluster(ctx, addrs)
+	if err != nil {
+		return all, err
+	}
+	if first == nil || len(first.BrokerGroups) == 0 {
 		err = client.Operate(ctx, addrs, api.Upgrade, api.UpgradeRequest{Check: check}, &all)
 		return all, err
 	}

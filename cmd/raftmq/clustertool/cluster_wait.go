@@ -40,7 +40,7 @@ With --nodes, only the broker groups of those nodes need a leader.`,
 		printed := ""
 		for began := time.Now(); ; {
 			asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
-			nodes, err := group.choose(survey.AskGroup(asking, addrs, 2*time.Second, string(group)))
+			nodes, err := group.chooseInOneCluster(survey.AskGroup(asking, addrs, 2*time.Second, string(group)))
 			cancel()
 			missing := notReady(nodes, want)
 			if err != nil { // The group may be about to join.

@@ -62,7 +62,8 @@ progress of a node that is fetching the log.`,
 			} else {
 				err = writeStatus(cmd.OutOrStdout(), nodes)
 			}
-			if err == nil && (!allAnswered(nodes) || !only && !survey.AllLed(nodes)) {
+			isHealthy := only || survey.AllLed(nodes) && survey.CheckOneCluster(nodes) == nil
+			if err == nil && (!allAnswered(nodes) || !isHealthy) {
 				err = cli.ErrReported
 			}
 			return err
@@ -123,7 +124,7 @@ that responds if there is no leader.`,
 		Example: "  raftmq cluster peers",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			nodes, err := group.askByFlags(cmd, &flags)
+			nodes, err := group.askOneCluster(cmd, &flags)
 			if err != nil {
 				return err
 			}
@@ -173,7 +174,7 @@ group's name.`,
 		Example: "  raftmq cluster leader",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			nodes, err := group.askByFlags(cmd, &flags)
+			nodes, err := group.askOneCluster(cmd, &flags)
 			if err != nil {
 				return err
 			}

@@ -84,12 +84,102 @@ func TestDrillWithTheAddressesOfProduction(t *testing.T) {
 	expectHarmless("leads to another cluster")
 }
 
+func gossip(n *loneNode) string { return loopback(n.port + 2) }
+
+func awaitRefusal(t *testing.T, n *loneNode, reason string) {
+	t.Helper()
+	testkit.Eventually(t, "the status says: "+reason, func() bool {
+		out, _, _ := runRaftmq(t, "", n.args("cluster status --only")...)
+		return strings.Contains(out, reason)
+	})
+}
+
+// The drill has an address that the new nodes of production name. They must not form a cluster of their own either.
+func TestEmptyNodesBetweenProductionAndADrill(t *testing.T) {
+	t.Parallel()
+	production, drill, second, third := newLoneNode(t), newLoneNode(t), newLoneNode(t), newLoneNode(t)
+	place := t.TempDir()
+	production.start()
+	production.run("", "cluster backup "+place)
+	drill.restore(place)
+	drill.start()
+	list := strings.Join([]string{gossip(drill), gossip(production), gossip(second), gossip(third)}, ",")
+	second.launch("--node-id=n2", "--bootstrap-expect=2", "--join", list)
+	third.launch("--node-id=n3", "--bootstrap-expect=2", "--join", list)
+	testkit.Eventually(t, "the nodes have met, and wait", func() bool {
+		status := nodeStatusOf(second.address)
+		return status != nil && len(status.Peers) == 2 &&
+			strings.Contains(second.server.stderr.String(), `bootstrap: wait: reason="the join list leads to two`)
+	})
+	awaitRefusal(t, third, "the join list leads to two clusters")
+
+	production.run("", "cluster add --gossip "+gossip(second))
+	production.run("", "cluster wait --nodes n2,n3 --timeout 1m")
+	if peers := nodeStatusOf(drill.address).Peers; len(peers) != 1 {
+		t.Errorf("the drill knows the nodes %+v", peers)
+	}
+}
+
+// A restored cluster is production from then on. Its first node names only itself, and then loses its disk.
+func TestRestoredClusterFindsItsEmptyNodes(t *testing.T) {
+	t.Parallel()
+	original, first, second, third := newLoneNode(t), newLoneNode(t), newLoneNode(t), newLoneNode(t)
+	place := t.TempDir()
+	original.start()
+	original.run("kept\n", "produce --topic t")
+	original.run("", "cluster backup "+place)
+	original.kill()
+	second.launch("--node-id=n2", "--bootstrap-expect=3")
+	testkit.Eventually(t, "n2 runs", func() bool { return nodeStatusOf(second.address) != nil })
+	third.launch("--node-id=n3", "--bootstrap-expect=0", "--join", gossip(first))
+	first.restore(place)
+	first.start("--bootstrap-expect=0", "--join", gossip(second))
+	first.run("", "cluster wait --nodes n2,n3 --timeout 1m")
+
+	first.kill()
+	first.dir = t.TempDir()
+	first.launch("--bootstrap-expect=0", "--join", gossip(first))
+	second.run("", "cluster wait --nodes n1 --timeout 1m")
+	first.run("", "consume --topic t --group g --from first --max 1", "kept")
+}
+
+func TestCommandsRefuseTheAddressesOfTwoClusters(t *testing.T) {
+	t.Parallel()
+	production, other := newLoneNode(t), newLoneNode(t)
+	production.start()
+	other.start()
+	for _, command := range []string{
+		"cluster status", "cluster peers", "cluster leader", "cluster wait --timeout 1s", "cluster snapshot",
+		"cluster backup " + t.TempDir(), "cluster upgrade", "cluster end-rollback", "cluster remove n2 --yes",
+		"security mode",
+	} {
+		args := append(strings.Fields(command), "--name-servers", production.address+","+other.address)
+		stdout, stderr, err := runRaftmq(t, "", args...)
+		if err == nil || !strings.Contains(stdout+err.Error(), "the addresses lead to two clusters") {
+			t.Errorf("%s: %v\n%s%s", command, err, stdout, stderr)
+		}
+	}
+}
+
+func TestToolsLeaveAnotherClusterAtTheAddressOfABrokerGroup(t *testing.T) {
+	t.Parallel()
+	home, further := newLoneNode(t), newLoneNode(t)
+	home.start()
+	further.start("--node-id=n2", "--broker-name=b", "--home-group=raftmq-a", "--join", gossip(home))
+	testkit.Eventually(t, "the home group lists the further broker group", func() bool {
+		return len(nodeStatusOf(home.address).BrokerGroups) == 2
+	})
+	further.kill()
+	further.dir = t.TempDir()
+	further.start("--node-id=n2", "--broker-name=b", "--cluster-name=Other")
+	home.refused("", "cluster snapshot --broker-group b", "belongs to another cluster")
+}
+
 // Production is down, and one of its nodes waits with an empty data folder.
 func TestDrillWithTheJoinListOfProduction(t *testing.T) {
 	t.Parallel()
 	production, wiped, drill, further := newLoneNode(t), newLoneNode(t), newLoneNode(t), newLoneNode(t)
 	place := t.TempDir()
-	gossip := func(n *loneNode) string { return loopback(n.port + 2) }
 	joinProduction := []string{"--bootstrap-expect=0", "--join", gossip(wiped) + "," + gossip(production)}
 	production.start()
 	production.run("", "cluster backup "+place)
@@ -100,6 +190,10 @@ func TestDrillWithTheJoinListOfProduction(t *testing.T) {
 	drill.restore(place)
 	drill.start(joinProduction...)
 	further.launch("--node-id=r2", "--bootstrap-expect=0", "--join", gossip(drill))
+	drill.run("", "cluster wait --nodes r2 --timeout 1m")
+	drill.kill()
+	drill.start(joinProduction...)
+	awaitRefusal(t, drill, "may belong to the cluster whose backup was restored here")
 	drill.run("", "cluster wait --nodes r2 --timeout 1m")
 	production.start()
 	expectMembers := func(n *loneNode, want string) {
