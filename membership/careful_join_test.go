@@ -71,7 +71,8 @@ func TestWhomACopyJoins(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				// The search for a broker group tries one address at a time.
-				if _, err := restored.Join(addrs[:1]); !errors.Is(err, tc.refused) || !refusedFor(restored, tc.refused) {
+				_, err := restored.Join(addrs[:1])
+				if !errors.Is(err, tc.refused) || !refusedFor(restored, tc.refused) {
 					t.Errorf("Join returns %v, and the refusals are %+v", err, restored.Refused())
 				}
 				if view(restored) != "n1=alive" || view(nodes[0]) != "n2=alive" || len(nodes[0].Refused()) > 0 {
