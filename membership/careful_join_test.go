@@ -19,9 +19,9 @@ func asCopy(members ...string) func(*Config) {
 	return func(c *Config) { c.Copy = restoredCopy(members) }
 }
 
-func withJoinList(id string) Tags {
+func seeking(id string) Tags {
 	t := tags(id)
-	t.HasJoinList = true
+	t.Seeks = true
 	return t
 }
 
@@ -49,8 +49,8 @@ func TestWhomACopyJoins(t *testing.T) {
 		"a restored further group":       {list: []Tags{furtherGroup("n2")}},
 		"an empty node without a list":   {list: []Tags{tags("n2")}},
 		"the same beside another name":   {list: []Tags{tags("n2"), otherName}},
-		"its wiped member":               {list: []Tags{withJoinList("n2")}, members: []string{"n2"}},
-		"an empty node with a list":      {list: []Tags{withJoinList("n2")}, refused: ErrNotSought},
+		"its wiped member":               {list: []Tags{seeking("n2")}, members: []string{"n2"}},
+		"an empty node that seeks":       {list: []Tags{seeking("n2")}, refused: ErrNotSought},
 		"an empty node of production":    {list: []Tags{tags("n2"), generation("n3", "live")}, refused: ErrTwoClusters},
 		"a node of production with data": {list: []Tags{generation("n2", "live")}, refused: ErrOtherCluster},
 	} {
@@ -102,7 +102,7 @@ func TestEmptyNodeJoinsNeitherOfTwoClusters(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		production, _ := open(t, generation("n1", "live"))
 		drill, _ := open(t, generation("n2", "copy"), asCopy())
-		empty, _ := open(t, withJoinList("n3"))
+		empty, _ := open(t, seeking("n3"))
 		empty.KeepJoining([]string{addr(drill), addr(production)})
 		time.Sleep(time.Minute)
 		if got := view(production) + " " + view(drill) + " " + view(empty); got != "n1=alive n2=alive n3=alive" {
@@ -126,9 +126,102 @@ func TestEmptyNodeJoinsTheOnlyClusterWithItsName(t *testing.T) {
 		other, _ := open(t, otherName)
 		former, _ := open(t, generation("n2", "live"))
 		recovered, _ := open(t, generation("n1", "live-2-aa"))
-		empty, _ := open(t, withJoinList("n3"))
+		empty, _ := open(t, seeking("n3"))
 		empty.KeepJoining([]string{addr(other), addr(former), addr(recovered)})
 		wantView(t, recovered, "n1=alive n3=alive")
+	})
+}
+
+// Until it has joined a home group, a restored further broker group passes the checks of every cluster.
+func TestRestoredFurtherGroupJoinsNeitherOfTwoClusters(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		production, _ := open(t, generation("n1", "live"))
+		drill, _ := open(t, generation("n2", "copy"), asCopy())
+		further, _ := open(t, furtherGroup("n3"), asCopy())
+		further.KeepJoining([]string{addr(production), addr(drill)})
+		time.Sleep(time.Minute)
+		if view(further) != "n3=alive" || view(production) != "n1=alive" || !refusedFor(further, ErrTwoClusters) {
+			t.Fatalf("the further group sees %s and refuses %+v", view(further), further.Refused())
+		}
+		production.Close()
+		wantView(t, drill, "n2=alive n3=alive")
+	})
+}
+
+// The list of the drill's new node also names an empty node of production, which is down.
+func TestEmptyNodeCarriesNoOtherEmptyNodeIntoItsCluster(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		drill, _ := open(t, generation("n1", "copy"), asCopy())
+		wiped, _ := open(t, seeking("n3"))
+		added, _ := open(t, seeking("n2"))
+		added.KeepJoining([]string{addr(wiped), addr(drill)})
+		time.Sleep(time.Minute)
+		if view(drill) != "n1=alive n2=alive" || view(wiped) != "n3=alive" {
+			t.Errorf("the drill sees %s, and the node of production sees %s", view(drill), view(wiped))
+		}
+	})
+}
+
+// Only one node of a new further broker group names the home group, and only that node names the other new node.
+func TestEmptyNodesOfANewBrokerGroupMeet(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		newNode := func(id string) *Membership {
+			tags := seeking(id)
+			tags.BrokerGroup, tags.HomeGroup = "b", "g"
+			m, _ := open(t, tags)
+			return m
+		}
+		home, _ := open(t, generation("n1", "live"))
+		newNode("n2").KeepJoining([]string{addr(home), addr(newNode("n3"))})
+		wantView(t, home, "n1=alive n2=alive n3=alive")
+	})
+}
+
+// All nodes name only the first node, which is empty. The backup was restored on another node.
+func TestCopyJoinsEmptyNodesWhoseListsLeadNowhere(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		seed, _ := open(t, seeking("n1"))
+		restored, _ := open(t, generation("n2", "copy"), asCopy())
+		third, _ := open(t, seeking("n3"))
+		for _, m := range []*Membership{restored, seed, third} {
+			m.KeepJoining([]string{addr(seed)})
+		}
+		wantView(t, restored, "n1=alive n2=alive n3=alive")
+	})
+}
+
+// The only node in production's list loses its disk while the drill runs.
+func TestCopyRemembersThatItsListLedToProduction(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		seed, _ := open(t, generation("n1", "live"))
+		list := []string{addr(seed)}
+		drill, _ := open(t, generation("n2", "copy"), asCopy())
+		drill.KeepJoining(list)
+		awaitRefusal(t, drill, "n1")
+		seed.Close()
+		wiped, _ := open(t, seeking("n1"), func(c *Config) { c.BindAddr = list[0] })
+		wiped.KeepJoining(list)
+		time.Sleep(time.Minute)
+		if view(wiped) != "n1=alive" || !refusedFor(drill, ErrTwoClusters) {
+			t.Errorf("the wiped node sees %s, and the drill refuses %+v", view(wiped), drill.Refused())
+		}
+	})
+}
+
+func TestEmptyNodeSeeksWhileAnAddressIsSilent(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		empty, _ := open(t, seeking("n1"))
+		other, _ := open(t, tags("n2"))
+		empty.KeepJoining([]string{addr(other)})
+		testkit.Eventually(t, "the node stops seeking", func() bool { return !empty.Self().Seeks })
+		other.Close()
+		testkit.Eventually(t, "the node seeks again", func() bool { return empty.Self().Seeks })
 	})
 }
 
@@ -136,7 +229,7 @@ func TestOperatorInvitesANodeIntoACopy(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
 		restored, _ := open(t, generation("n1", "copy"), asCopy())
-		empty, _ := open(t, withJoinList("n2"))
+		empty, _ := open(t, seeking("n2"))
 		if err := restored.Invite(addr(empty)); err != nil {
 			t.Fatal(err)
 		}

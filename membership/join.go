@@ -40,8 +40,8 @@ func (m *Membership) join(addrs []string) (answered int, hasReachedMember bool, 
 			hasReachedMember = true
 		}
 	}
-	if m.isCareful() {
-		withheld := m.joinCarefully(addrs, joinOne)
+	if self := m.table.self(); m.isCareful(self) {
+		withheld := m.joinCarefully(self, addrs, joinOne)
 		errs = append(errs, withheld...)
 	} else {
 		for _, addr := range addrs {

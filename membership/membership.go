@@ -65,8 +65,9 @@ type Tags struct {
 	// HomeGroup names the cluster's home group, and HomeID is the first id of that group once the node knows it. Both
 	// are empty on the nodes of the home group.
 	HomeGroup, HomeID string
-	// HasJoinList: while the node has no data, it looks for its cluster by itself. Nodes before 0.6 do not announce it.
-	HasJoinList bool
+	// Seeks: the join list of this node without data may still lead to a cluster. The caller of Open sets it for a node
+	// with a list, and each join keeps it up to date. Nodes before 0.6 do not announce it.
+	Seeks bool
 }
 
 // holdsData reports whether the node has the data of a cluster.
@@ -179,6 +180,7 @@ type Membership struct {
 	mu struct {
 		sync.Mutex
 		joinAddrs []string
+		namesake  Member // a node of another cluster with this cluster's name, which a copy has sighted
 		left      bool
 		closed    bool
 	}

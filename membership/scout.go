@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -21,6 +22,10 @@ type sighting struct {
 	nodes []sightedNode
 }
 
+func (s sighting) has(matches func(Tags) bool) bool {
+	return slices.ContainsFunc(s.nodes, func(n sightedNode) bool { return matches(n.Tags) })
+}
+
 // sightedNode is a living node in a sighting. err says why its tags cannot be read.
 type sightedNode struct {
 	Member
@@ -29,7 +34,7 @@ type sightedNode struct {
 }
 
 // scout reads the member lists behind an address without making this node known there. A host name can lead to several
-// nodes. The error is nil if any node has responded.
+// nodes, so there can be both sightings and an error.
 //
 // memberlist can read a list only in exchange for its own list. The scout is therefore a memberlist of its own, whose
 // only node has left. Nodes of every release ignore such a list.
@@ -55,7 +60,7 @@ func (m *Membership) scout(addr string) ([]sighting, error) {
 	for range attempts {
 		_, err = list.Join([]string{addr})
 		if len(s.sightings) > 0 {
-			return s.sightings, nil
+			return s.sightings, s.dialErr
 		}
 		if s.dialed == "" {
 			break
@@ -70,15 +75,18 @@ type scout struct {
 	memberlist.Transport
 	self      string // this node's gossip address
 	dialed    string // of the last stream
+	dialErr   error
 	sightings []sighting
 }
 
 func (s *scout) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	conn, err := s.Transport.DialTimeout(addr, timeout)
-	if err == nil {
-		s.dialed = addr
+	if err != nil {
+		s.dialErr = err
+		return nil, err
 	}
-	return conn, err
+	s.dialed = addr
+	return conn, nil
 }
 
 func (*scout) PacketCh() <-chan *memberlist.Packet { return nil }

@@ -94,7 +94,7 @@ func awaitRefusal(t *testing.T, n *loneNode, reason string) {
 	})
 }
 
-// The drill has an address that the new nodes of production name. They must not form a cluster of their own either.
+// The drill has an address that a new node of production names. The new nodes must not form their own cluster.
 func TestEmptyNodesBetweenProductionAndADrill(t *testing.T) {
 	t.Parallel()
 	production, drill, second, third := newLoneNode(t), newLoneNode(t), newLoneNode(t), newLoneNode(t)
@@ -103,15 +103,14 @@ func TestEmptyNodesBetweenProductionAndADrill(t *testing.T) {
 	production.run("", "cluster backup "+place)
 	drill.restore(place)
 	drill.start()
-	list := strings.Join([]string{gossip(drill), gossip(production), gossip(second), gossip(third)}, ",")
-	second.launch("--node-id=n2", "--bootstrap-expect=2", "--join", list)
-	third.launch("--node-id=n3", "--bootstrap-expect=2", "--join", list)
+	second.launch("--node-id=n2", "--bootstrap-expect=2", "--join", gossip(drill)+","+gossip(production))
+	awaitRefusal(t, second, "the join list leads to two clusters")
+	third.launch("--node-id=n3", "--bootstrap-expect=2", "--join", gossip(second))
 	testkit.Eventually(t, "the nodes have met, and wait", func() bool {
 		status := nodeStatusOf(second.address)
 		return status != nil && len(status.Peers) == 2 &&
 			strings.Contains(second.server.stderr.String(), `bootstrap: wait: reason="the join list leads to two`)
 	})
-	awaitRefusal(t, third, "the join list leads to two clusters")
 
 	production.run("", "cluster add --gossip "+gossip(second))
 	production.run("", "cluster wait --nodes n2,n3 --timeout 1m")
@@ -120,7 +119,7 @@ func TestEmptyNodesBetweenProductionAndADrill(t *testing.T) {
 	}
 }
 
-// A restored cluster is production from then on. Its first node names only itself, and then loses its disk.
+// A restored cluster is production from then on. Its first node loses its disk, and names a node that is gone.
 func TestRestoredClusterFindsItsEmptyNodes(t *testing.T) {
 	t.Parallel()
 	original, first, second, third := newLoneNode(t), newLoneNode(t), newLoneNode(t), newLoneNode(t)
@@ -138,7 +137,7 @@ func TestRestoredClusterFindsItsEmptyNodes(t *testing.T) {
 
 	first.kill()
 	first.dir = t.TempDir()
-	first.launch("--bootstrap-expect=0", "--join", gossip(first))
+	first.launch("--bootstrap-expect=0", "--join", gossip(original))
 	second.run("", "cluster wait --nodes n1 --timeout 1m")
 	first.run("", "consume --topic t --group g --from first --max 1", "kept")
 }

@@ -49,7 +49,7 @@ func OpenGossip(
 			Incarnation:     id.Incarnation,
 			BootstrapExpect: cfg.BootstrapExpect,
 			NeverVotes:      cfg.NeverVote,
-			HasJoinList:     len(cfg.Join) > 0,
+			Seeks:           len(cfg.Join) > 0,
 			HasData:         hasData,
 			FetchesLog:      true, // Leaders of earlier releases send no snapshot to a node without it.
 			Level:           int(command.Newest),
