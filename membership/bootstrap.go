@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -56,6 +55,12 @@ func Bootstrap(self Tags, members []Member, expect int) (decision Decision, reas
 			alien = append(alien, fmt.Sprintf("%s expects %d", m.NodeID, m.BootstrapExpect))
 		}
 	}
+	for _, m := range members {
+		if m.HasSightedData && m.Lives() && m.ClusterName == self.ClusterName && m.BrokerGroup == self.BrokerGroup {
+			return Wait, fmt.Sprintf("the join list of node %s has led to data of a cluster: waiting to be added to "+
+				"that cluster", m.NodeID)
+		}
+	}
 	if len(alien) > 0 {
 		return Wait, fmt.Sprintf("bootstrap-expect is %d here but %s: give all first nodes the same number", expect,
 			strings.Join(alien, ", "))
@@ -71,17 +76,6 @@ func Bootstrap(self Tags, members []Member, expect int) (decision Decision, reas
 	default:
 		return Wait, fmt.Sprintf("node %s has the lowest id of %s and bootstraps", first, names(set))
 	}
-}
-
-// TwoClusters returns why a node must not bootstrap although it knows no member with data: its join list leads to two
-// clusters, so it has joined neither. It returns "" otherwise.
-func TwoClusters(refused []Refused) string {
-	for _, r := range refused {
-		if errors.Is(r.Reason, ErrTwoClusters) {
-			return strings.TrimPrefix(r.Reason.Error(), "membership: ")
-		}
-	}
-	return ""
 }
 
 // BootstrapSet are the nodes of the first configuration, by id: what the node for which

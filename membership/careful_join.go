@@ -16,13 +16,9 @@ import (
 // bring an empty node into the wrong cluster read the member lists behind their addresses before they join
 // (Copy-Harms-Nothing). Those are the empty nodes themselves, and the nodes of a restored copy.
 
-// Reasons why a node does not join another node. Refused lists them.
-var (
-	// ErrTwoClusters: this node's addresses lead to two clusters with its cluster name.
-	ErrTwoClusters = errors.New("membership: the join list leads to two clusters")
-	// ErrNotSought: this node is a restored copy, and an empty node has not named it.
-	ErrNotSought = errors.New("membership: empty node that looks for its own cluster")
-)
+// ErrTwoClusters: this node does not join another node, because its addresses lead to two clusters with its cluster
+// name. Refused lists it.
+var ErrTwoClusters = errors.New("membership: the join list leads to two clusters")
 
 // Copy describes a cluster that was restored without replacing its original.
 type Copy interface {
@@ -37,82 +33,51 @@ func (m *Membership) isCareful(self Member) bool {
 	return !self.holdsData() || m.cfg.Copy != nil && m.cfg.Copy.IsCopy()
 }
 
-// condition says when this node joins a list.
-type condition uint8
-
-const (
-	// always: the list cannot bring an empty node into the wrong cluster.
-	always condition = iota
-	// ifOneCluster: the join would decide the cluster of a node, so no address may lead to a second cluster.
-	ifOneCluster
-	// ifNoData: the list has only empty nodes that look for their cluster by themselves. This empty node needs them
-	// only to form a broker group, and must not carry them into a broker group that it has found.
-	ifNoData
-)
-
 // joinCarefully passes to join those of the addresses at which this node may make itself known. It returns the reasons
 // for the other addresses. self is this node when the round began, because an empty node can get its data meanwhile.
 func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr string)) (errs []error) {
-	var all []sighting
-	waiting := map[condition][]sighting{}
+	var all, decisive []sighting
 	m.scoutAll(addrs, func(sightings []sighting, err error) {
 		all, errs = append(all, sightings...), append(errs, err)
 		for _, s := range sightings {
-			switch when, err := m.judge(self, s); {
+			switch isDecisive, err := m.judge(self, s); {
 			case err != nil:
 				errs = append(errs, err)
-			case when == always:
-				join(s.addr)
+			case isDecisive:
+				decisive = append(decisive, s)
+				m.announceSighting(self, s)
 			default:
-				waiting[when] = append(waiting[when], s)
+				join(s.addr)
 			}
 		}
 	})
-	list := m.joinList()
-	rest := slices.DeleteFunc(slices.Clone(list), func(addr string) bool { return slices.Contains(addrs, addr) })
-	if len(list) > 0 && len(rest) == 0 {
-		m.announceSeeking(all, errors.Join(errs...) != nil)
-	}
-	if len(waiting) == 0 {
+	if len(decisive) == 0 {
 		return errs
 	}
+	rest := slices.DeleteFunc(m.joinList(), func(addr string) bool { return slices.Contains(addrs, addr) })
 	m.scoutAll(rest, func(sightings []sighting, _ error) { all = append(all, sightings...) })
-	if err := m.checkOneCluster(all); err != nil {
-		for _, s := range waiting[ifOneCluster] {
-			for _, n := range s.nodes {
-				m.table.refuse(refusal{n.Member, err})
-			}
-		}
-		return append(errs, err)
-	}
-	for _, s := range waiting[ifOneCluster] {
-		join(s.addr)
-	}
-	if !slices.ContainsFunc(all, m.hasOwnGroup) {
-		for _, s := range waiting[ifNoData] {
+	err := m.checkOneCluster(all)
+	for _, s := range decisive {
+		if err == nil {
 			join(s.addr)
+			continue
+		}
+		for _, n := range s.nodes {
+			m.table.refuse(refusal{n.Member, err})
 		}
 	}
-	return errs
+	return append(errs, err)
 }
 
-// announceSeeking follows a round through the whole join list. An empty node that has reached every address and has
-// found no cluster depends on being contacted, as a node without a list does.
-func (m *Membership) announceSeeking(all []sighting, hasSilent bool) {
-	self := m.table.self()
-	if self.holdsData() {
+// announceSighting keeps the empty nodes from bootstrapping while this empty node waits to join their broker group.
+func (m *Membership) announceSighting(self Member, s sighting) {
+	isOwnGroup := func(t Tags) bool { return t.isNamesake(self) && t.BrokerGroup == self.BrokerGroup }
+	if self.holdsData() || !s.has(isOwnGroup) {
 		return
 	}
-	seeks := hasSilent || slices.ContainsFunc(all, func(s sighting) bool { return s.hasNamesake(self) })
-	if err := m.UpdateTags(func(t *Tags) { t.Seeks = seeks }); err != nil {
-		m.logger.Debug("could not announce whether this node seeks its cluster", "error", err)
+	if err := m.UpdateTags(func(t *Tags) { t.HasSightedData = true }); err != nil {
+		m.logger.Debug("could not announce that this node has sighted its broker group", "error", err)
 	}
-}
-
-// hasOwnGroup reports whether a list has a node with data and with the names of this node's broker group.
-func (m *Membership) hasOwnGroup(s sighting) bool {
-	self := m.table.self()
-	return s.has(func(t Tags) bool { return t.isNamesake(self) && t.BrokerGroup == self.BrokerGroup })
 }
 
 // scoutAll scouts all addresses at once, because a silent address takes seconds. It calls found on the caller's
@@ -136,41 +101,19 @@ func (m *Membership) scoutAll(addrs []string, found func([]sighting, error)) {
 	}
 }
 
-// judge returns when this node joins a list, or why it never does.
-func (m *Membership) judge(self Member, s sighting) (condition, error) {
-	isSeeking := func(t Tags) bool { return t.Seeks && !t.holdsData() && t.ClusterName == self.ClusterName }
+// judge returns why this node never joins a list. A join is decisive if it settles which cluster a node belongs to.
+// This node then joins only if its addresses lead to no second cluster.
+func (m *Membership) judge(self Member, s sighting) (isDecisive bool, _ error) {
 	if !self.holdsData() {
-		switch {
-		case s.hasNamesake(self):
-			return ifOneCluster, nil
-		case s.has(isSeeking):
-			return ifNoData, nil
-		}
-		return always, nil
+		return s.has(func(t Tags) bool { return t.isNamesake(self) }), nil
 	}
 	if s.has(func(t Tags) bool { return t.isRelated(self) }) {
-		return always, nil
+		return false, nil
 	}
 	if err := m.refuseForeign(s); err != nil {
-		return 0, err
+		return false, err
 	}
-	if len(s.nodes) == 0 || s.has(m.cfg.Copy.HasMember) {
-		return always, nil
-	}
-	if s.has(Tags.holdsData) { // A restored further broker group and a home group meet.
-		return ifOneCluster, nil
-	}
-	for _, n := range s.nodes {
-		if isSeeking(n.Tags) {
-			// If the node is meant for this cluster, its own list brings it here.
-			err := fmt.Errorf("%w: node %s at %s may belong to the cluster whose backup was restored here; if it "+
-				"belongs to this cluster, name node %s in its join list", ErrNotSought, n.NodeID, n.GossipAddr,
-				self.NodeID)
-			m.table.refuse(refusal{n.Member, err})
-			return 0, err
-		}
-	}
-	return ifOneCluster, nil
+	return len(s.nodes) > 0 && !s.has(m.cfg.Copy.HasMember), nil
 }
 
 // refuseForeign refuses the nodes of a list that cannot be members, and returns the first reason.
@@ -220,10 +163,6 @@ func (m *Membership) checkOneCluster(all []sighting) error {
 	}
 	return fmt.Errorf("%w with the name %q: %s; name only the nodes of one cluster in the join list of node %s",
 		ErrTwoClusters, self.ClusterName, strings.Join(slices.Sorted(maps.Values(examples)), ", and "), self.NodeID)
-}
-
-func (s sighting) hasNamesake(self Member) bool {
-	return s.has(func(t Tags) bool { return t.isNamesake(self) })
 }
 
 // isNamesake reports whether the node knows the id of its cluster, and that cluster has the names of self's cluster.

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"errors"
+	"io"
 	"slices"
 	"testing"
 	"time"
@@ -19,16 +20,26 @@ func asCopy(members ...string) func(*Config) {
 	return func(c *Config) { c.Copy = restoredCopy(members) }
 }
 
-func seeking(id string) Tags {
-	t := tags(id)
-	t.Seeks = true
-	return t
-}
-
 func furtherGroup(id string) Tags {
 	t := generation(id, "further")
 	t.BrokerGroup, t.HomeGroup = "b", "g"
 	return t
+}
+
+// silentAddress accepts connections and never responds.
+func silentAddress(t *testing.T) string {
+	l := testkit.Listen(t)
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go io.Copy(io.Discard, conn)
+		}
+	}()
+	return l.Addr().String()
 }
 
 func refusedFor(m *Membership, reason error) bool {
@@ -47,10 +58,9 @@ func TestWhomACopyJoins(t *testing.T) {
 	}{
 		"its own member":                 {list: []Tags{generation("n2", "copy"), generation("n3", "live")}},
 		"a restored further group":       {list: []Tags{furtherGroup("n2")}},
-		"an empty node without a list":   {list: []Tags{tags("n2")}},
+		"an empty node":                  {list: []Tags{tags("n2")}},
 		"the same beside another name":   {list: []Tags{tags("n2"), otherName}},
-		"its wiped member":               {list: []Tags{seeking("n2")}, members: []string{"n2"}},
-		"an empty node that seeks":       {list: []Tags{seeking("n2")}, refused: ErrNotSought},
+		"its wiped member":               {list: []Tags{tags("n2"), generation("n3", "live")}, members: []string{"n2"}},
 		"an empty node of production":    {list: []Tags{tags("n2"), generation("n3", "live")}, refused: ErrTwoClusters},
 		"a node of production with data": {list: []Tags{generation("n2", "live")}, refused: ErrOtherCluster},
 	} {
@@ -102,14 +112,14 @@ func TestEmptyNodeJoinsNeitherOfTwoClusters(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		production, _ := open(t, generation("n1", "live"))
 		drill, _ := open(t, generation("n2", "copy"), asCopy())
-		empty, _ := open(t, seeking("n3"))
+		empty, _ := open(t, tags("n3"))
 		empty.KeepJoining([]string{addr(drill), addr(production)})
 		time.Sleep(time.Minute)
 		if got := view(production) + " " + view(drill) + " " + view(empty); got != "n1=alive n2=alive n3=alive" {
 			t.Fatalf("the nodes have met: %s", got)
 		}
-		if TwoClusters(empty.Refused()) == "" {
-			t.Errorf("the node may bootstrap; its refusals are %+v", empty.Refused())
+		if !refusedFor(empty, ErrTwoClusters) {
+			t.Errorf("the refusals are %+v", empty.Refused())
 		}
 
 		drill.Close()
@@ -126,7 +136,7 @@ func TestEmptyNodeJoinsTheOnlyClusterWithItsName(t *testing.T) {
 		other, _ := open(t, otherName)
 		former, _ := open(t, generation("n2", "live"))
 		recovered, _ := open(t, generation("n1", "live-2-aa"))
-		empty, _ := open(t, seeking("n3"))
+		empty, _ := open(t, tags("n3"))
 		empty.KeepJoining([]string{addr(other), addr(former), addr(recovered)})
 		wantView(t, recovered, "n1=alive n3=alive")
 	})
@@ -149,48 +159,23 @@ func TestRestoredFurtherGroupJoinsNeitherOfTwoClusters(t *testing.T) {
 	})
 }
 
-// The list of the drill's new node also names an empty node of production, which is down.
-func TestEmptyNodeCarriesNoOtherEmptyNodeIntoItsCluster(t *testing.T) {
+// The third node has found the cluster, but waits for a silent address. The other new nodes name only the third node.
+func TestNoBootstrapWhileANodeWaitsToJoin(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
-		drill, _ := open(t, generation("n1", "copy"), asCopy())
-		wiped, _ := open(t, seeking("n3"))
-		added, _ := open(t, seeking("n2"))
-		added.KeepJoining([]string{addr(wiped), addr(drill)})
-		time.Sleep(time.Minute)
-		if view(drill) != "n1=alive n2=alive" || view(wiped) != "n3=alive" {
-			t.Errorf("the drill sees %s, and the node of production sees %s", view(drill), view(wiped))
+		production, _ := open(t, generation("n1", "live"))
+		third, _ := open(t, tags("n3"))
+		third.KeepJoining([]string{addr(production), silentAddress(t)})
+		second, _ := open(t, tags("n2"))
+		fourth, _ := open(t, tags("n4"))
+		time.Sleep(time.Second)
+		second.KeepJoining([]string{addr(third)})
+		fourth.KeepJoining([]string{addr(third)})
+		wantView(t, second, "n2=alive n3=alive n4=alive")
+		if decision, reason := Bootstrap(second.Self().Tags, second.Members(), 3); decision != Wait {
+			t.Errorf("%v: %s", decision, reason)
 		}
-	})
-}
-
-// Only one node of a new further broker group names the home group, and only that node names the other new node.
-func TestEmptyNodesOfANewBrokerGroupMeet(t *testing.T) {
-	t.Parallel()
-	testkit.Bubble(t, func(t *testing.T) {
-		newNode := func(id string) *Membership {
-			tags := seeking(id)
-			tags.BrokerGroup, tags.HomeGroup = "b", "g"
-			m, _ := open(t, tags)
-			return m
-		}
-		home, _ := open(t, generation("n1", "live"))
-		newNode("n2").KeepJoining([]string{addr(home), addr(newNode("n3"))})
-		wantView(t, home, "n1=alive n2=alive n3=alive")
-	})
-}
-
-// All nodes name only the first node, which is empty. The backup was restored on another node.
-func TestCopyJoinsEmptyNodesWhoseListsLeadNowhere(t *testing.T) {
-	t.Parallel()
-	testkit.Bubble(t, func(t *testing.T) {
-		seed, _ := open(t, seeking("n1"))
-		restored, _ := open(t, generation("n2", "copy"), asCopy())
-		third, _ := open(t, seeking("n3"))
-		for _, m := range []*Membership{restored, seed, third} {
-			m.KeepJoining([]string{addr(seed)})
-		}
-		wantView(t, restored, "n1=alive n2=alive n3=alive")
+		wantView(t, production, "n1=alive n2=alive n3=alive n4=alive")
 	})
 }
 
@@ -204,7 +189,7 @@ func TestCopyRemembersThatItsListLedToProduction(t *testing.T) {
 		drill.KeepJoining(list)
 		awaitRefusal(t, drill, "n1")
 		seed.Close()
-		wiped, _ := open(t, seeking("n1"), func(c *Config) { c.BindAddr = list[0] })
+		wiped, _ := open(t, tags("n1"), func(c *Config) { c.BindAddr = list[0] })
 		wiped.KeepJoining(list)
 		time.Sleep(time.Minute)
 		if view(wiped) != "n1=alive" || !refusedFor(drill, ErrTwoClusters) {
@@ -213,23 +198,14 @@ func TestCopyRemembersThatItsListLedToProduction(t *testing.T) {
 	})
 }
 
-func TestEmptyNodeSeeksWhileAnAddressIsSilent(t *testing.T) {
-	t.Parallel()
-	testkit.Bubble(t, func(t *testing.T) {
-		empty, _ := open(t, seeking("n1"))
-		other, _ := open(t, tags("n2"))
-		empty.KeepJoining([]string{addr(other)})
-		testkit.Eventually(t, "the node stops seeking", func() bool { return !empty.Self().Seeks })
-		other.Close()
-		testkit.Eventually(t, "the node seeks again", func() bool { return empty.Self().Seeks })
-	})
-}
-
 func TestOperatorInvitesANodeIntoACopy(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
 		restored, _ := open(t, generation("n1", "copy"), asCopy())
-		empty, _ := open(t, seeking("n2"))
+		empty, _ := open(t, tags("n2"))
+		production, _ := open(t, generation("n3", "live"))
+		restored.KeepJoining([]string{addr(production), addr(empty)})
+		awaitRefusal(t, restored, "n2")
 		if err := restored.Invite(addr(empty)); err != nil {
 			t.Fatal(err)
 		}

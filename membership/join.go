@@ -152,8 +152,8 @@ func (m *Membership) joinTargets(hasJoined bool) (addrs []string, need bool) {
 		// this node's tags until it has received and refuted those of its former process.
 		addrs = slices.Concat(addrs, alive)
 	case !m.knowsData():
-		// Empty nodes that have met only each other keep looking, because a restored node may start later, and it
-		// does not contact them (ErrNotSought).
+		// Empty nodes that have met only each other keep looking, because a restored node may start later and
+		// contact no node.
 		addrs = slices.Concat(addrs, alive, m.table.peers(Failed))
 	default:
 		return nil, false

@@ -97,7 +97,7 @@ func TestEmptyNodeDoesNotMergeTwoClusters(t *testing.T) {
 	})
 }
 
-// A restored node does not contact these nodes, and may start last. A node of its original has failed.
+// A restored node may use no join list, and may start last. A node of its original has failed.
 func TestEmptyNodesKeepLookingForANodeWithData(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {

@@ -65,9 +65,9 @@ type Tags struct {
 	// HomeGroup names the cluster's home group, and HomeID is the first id of that group once the node knows it. Both
 	// are empty on the nodes of the home group.
 	HomeGroup, HomeID string
-	// Seeks: the join list of this node without data may still lead to a cluster. The caller of Open sets it for a node
-	// with a list, and each join keeps it up to date. Nodes before 0.6 do not announce it.
-	Seeks bool
+	// HasSightedData: this node had no data when an address of its join list led to its broker group. It may not have
+	// joined that broker group yet. Nodes before 0.6 do not announce it.
+	HasSightedData bool
 }
 
 // holdsData reports whether the node has the data of a cluster.

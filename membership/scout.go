@@ -34,7 +34,7 @@ type sightedNode struct {
 }
 
 // scout reads the member lists behind an address without making this node known there. A host name can lead to several
-// nodes, so there can be both sightings and an error.
+// nodes. The error is nil if any node has responded.
 //
 // memberlist can read a list only in exchange for its own list. The scout is therefore a memberlist of its own, whose
 // only node has left. Nodes of every release ignore such a list.
@@ -60,7 +60,7 @@ func (m *Membership) scout(addr string) ([]sighting, error) {
 	for range attempts {
 		_, err = list.Join([]string{addr})
 		if len(s.sightings) > 0 {
-			return s.sightings, s.dialErr
+			return s.sightings, nil
 		}
 		if s.dialed == "" {
 			break
@@ -75,14 +75,12 @@ type scout struct {
 	memberlist.Transport
 	self      string // this node's gossip address
 	dialed    string // of the last stream
-	dialErr   error
 	sightings []sighting
 }
 
 func (s *scout) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	conn, err := s.Transport.DialTimeout(addr, timeout)
 	if err != nil {
-		s.dialErr = err
 		return nil, err
 	}
 	s.dialed = addr

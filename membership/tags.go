@@ -48,7 +48,7 @@ const (
 	flagDrains  = 16
 	flagKeys    = 32  // Tags.Decrypts
 	flagNoVote  = 64  // Tags.NeverVotes
-	flagSeeks   = 128 // Tags.Seeks
+	flagSighted = 128 // Tags.HasSightedData
 )
 
 // textTag is a field whose value is text.
@@ -109,8 +109,8 @@ func encodeTags(t Tags, leaving bool) ([]byte, error) {
 	if t.NeverVotes {
 		flags |= flagNoVote
 	}
-	if t.Seeks {
-		flags |= flagSeeks
+	if t.HasSightedData {
+		flags |= flagSighted
 	}
 	b = appendNumber(b, tagExpect, uint64(t.BootstrapExpect))
 	b = appendNumber(b, tagFlags, flags)
@@ -178,7 +178,7 @@ func decodeTags(nodeID string, b []byte) (t Tags, leaving bool, err error) {
 				t.Draining = num&flagDrains != 0
 				t.Decrypts = num&flagKeys != 0
 				t.NeverVotes = num&flagNoVote != 0
-				t.Seeks = num&flagSeeks != 0
+				t.HasSightedData = num&flagSighted != 0
 			case tagTerm:
 				t.LeaderTerm = num
 			case tagLevel, tagClusterLevel:

@@ -109,7 +109,7 @@ func TestEmptyNodesBetweenProductionAndADrill(t *testing.T) {
 	testkit.Eventually(t, "the nodes have met, and wait", func() bool {
 		status := nodeStatusOf(second.address)
 		return status != nil && len(status.Peers) == 2 &&
-			strings.Contains(second.server.stderr.String(), `bootstrap: wait: reason="the join list leads to two`)
+			strings.Contains(second.server.stderr.String(), `bootstrap: wait: reason="the join list of node n2 has led`)
 	})
 
 	production.run("", "cluster add --gossip "+gossip(second))
@@ -174,7 +174,7 @@ func TestToolsLeaveAnotherClusterAtTheAddressOfABrokerGroup(t *testing.T) {
 	home.refused("", "cluster snapshot --broker-group b", "belongs to another cluster")
 }
 
-// Production is down, and one of its nodes waits with an empty data folder.
+// Production goes down while the drill runs, and one of its nodes then waits with an empty data folder.
 func TestDrillWithTheJoinListOfProduction(t *testing.T) {
 	t.Parallel()
 	production, wiped, drill, further := newLoneNode(t), newLoneNode(t), newLoneNode(t), newLoneNode(t)
@@ -182,19 +182,20 @@ func TestDrillWithTheJoinListOfProduction(t *testing.T) {
 	joinProduction := []string{"--bootstrap-expect=0", "--join", gossip(wiped) + "," + gossip(production)}
 	production.start()
 	production.run("", "cluster backup "+place)
-	production.kill()
-	wiped.launch(append(joinProduction, "--node-id=n2")...)
-	testkit.Eventually(t, "the wiped node runs", func() bool { return nodeStatusOf(wiped.address) != nil })
-
 	drill.restore(place)
 	drill.start(joinProduction...)
+	awaitRefusal(t, drill, "bootstrapped separately")
+	production.kill()
+	wiped.launch(append(joinProduction, "--node-id=n2")...)
+	awaitRefusal(t, drill, "the join list leads to two clusters")
+
 	further.launch("--node-id=r2", "--bootstrap-expect=0", "--join", gossip(drill))
 	drill.run("", "cluster wait --nodes r2 --timeout 1m")
-	drill.kill()
-	drill.start(joinProduction...)
-	awaitRefusal(t, drill, "may belong to the cluster whose backup was restored here")
-	drill.run("", "cluster wait --nodes r2 --timeout 1m")
 	production.start()
+	production.run("", "cluster wait --nodes n2 --timeout 1m")
+	drill.kill()
+	drill.launch(joinProduction...)
+	drill.run("", "cluster wait --nodes n1,r2 --timeout 1m")
 	expectMembers := func(n *loneNode, want string) {
 		t.Helper()
 		var ids []string
@@ -206,7 +207,6 @@ func TestDrillWithTheJoinListOfProduction(t *testing.T) {
 		}
 	}
 	expectMembers(drill, "n1 r2")
-	production.run("", "cluster wait --nodes n2 --timeout 1m")
 	expectMembers(production, "n1 n2")
 }
 

@@ -49,7 +49,6 @@ func OpenGossip(
 			Incarnation:     id.Incarnation,
 			BootstrapExpect: cfg.BootstrapExpect,
 			NeverVotes:      cfg.NeverVote,
-			Seeks:           len(cfg.Join) > 0,
 			HasData:         hasData,
 			FetchesLog:      true, // Leaders of earlier releases send no snapshot to a node without it.
 			Level:           int(command.Newest),
@@ -149,9 +148,6 @@ func (r *Replica) bootstrap(ctx context.Context) {
 			_, _ = r.members.Join(r.cfg.Join)
 			joined = true
 			continue
-		}
-		if why := membership.TwoClusters(r.members.Refused()); why != "" {
-			decision, reason = membership.Wait, why
 		}
 		if why := cmp.Or(home.waitsFor(ctx, decision), r.waitsForHost(ctx, decision)); why != "" {
 			decision, reason = membership.Wait, why
