@@ -110,6 +110,10 @@ func (m *Membership) judge(self Member, s sighting) (isDecisive bool, _ error) {
 	if s.has(func(t Tags) bool { return t.isRelated(self) }) {
 		return false, nil
 	}
+	if self.homeID() == "" {
+		// This further broker group has no cluster yet. The home group tells it if its broker name is taken.
+		return len(s.nodes) > 0, nil
+	}
 	if err := m.refuseForeign(s); err != nil {
 		return false, err
 	}
