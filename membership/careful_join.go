@@ -37,6 +37,7 @@ func (m *Membership) isCareful(self Member) bool {
 // for the other addresses. self is this node when the round began, because an empty node can get its data meanwhile.
 func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr string)) (errs []error) {
 	var all, decisive []sighting
+	hasSightedData := false
 	m.scoutAll(addrs, func(sightings []sighting, err error) {
 		all, errs = append(all, sightings...), append(errs, err)
 		for _, s := range sightings {
@@ -45,17 +46,31 @@ func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr s
 				errs = append(errs, err)
 			case isDecisive:
 				decisive = append(decisive, s)
-				m.announceSighting(self, s)
 			default:
 				join(s.addr)
 			}
+			if !self.holdsData() && s.hasGroupOf(self) {
+				hasSightedData = true
+				m.announceSighting(true)
+			}
 		}
 	})
-	if len(decisive) == 0 {
-		return errs
-	}
 	rest := slices.DeleteFunc(m.joinList(), func(addr string) bool { return slices.Contains(addrs, addr) })
-	m.scoutAll(rest, func(sightings []sighting, _ error) { all = append(all, sightings...) })
+	if len(decisive) > 0 {
+		m.scoutAll(rest, func(sightings []sighting, _ error) { all = append(all, sightings...) })
+		errs = append(errs, m.joinOneCluster(decisive, all, join))
+	}
+	// The wait ends when gossip knows the node with data, or when no address of the list leads to such a node any more.
+	if m.knowsData() || !hasSightedData && len(rest) == 0 {
+		m.announceSighting(false)
+	} else if hasSightedData {
+		signal(m.wakeJoin) // The list may have been outdated, so the next round must follow soon.
+	}
+	return errs
+}
+
+// joinOneCluster joins the decisive lists, unless all lists together show two clusters.
+func (m *Membership) joinOneCluster(decisive, all []sighting, join func(addr string)) error {
 	err := m.checkOneCluster(all)
 	for _, s := range decisive {
 		if err == nil {
@@ -66,17 +81,13 @@ func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr s
 			m.table.refuse(refusal{n.Member, err})
 		}
 	}
-	return append(errs, err)
+	return err
 }
 
 // announceSighting keeps the empty nodes from bootstrapping while this empty node waits to join their broker group.
-func (m *Membership) announceSighting(self Member, s sighting) {
-	isOwnGroup := func(t Tags) bool { return t.isNamesake(self) && t.BrokerGroup == self.BrokerGroup }
-	if self.holdsData() || !s.has(isOwnGroup) {
-		return
-	}
-	if err := m.UpdateTags(func(t *Tags) { t.HasSightedData = true }); err != nil {
-		m.logger.Debug("could not announce that this node has sighted its broker group", "error", err)
+func (m *Membership) announceSighting(isWaiting bool) {
+	if err := m.UpdateTags(func(t *Tags) { t.HasSightedData = isWaiting }); err != nil {
+		m.logger.Debug("could not announce whether this node waits to join its broker group", "error", err)
 	}
 }
 
@@ -167,6 +178,11 @@ func (m *Membership) checkOneCluster(all []sighting) error {
 	}
 	return fmt.Errorf("%w with the name %q: %s; name only the nodes of one cluster in the join list of node %s",
 		ErrTwoClusters, self.ClusterName, strings.Join(slices.Sorted(maps.Values(examples)), ", and "), self.NodeID)
+}
+
+// hasGroupOf reports whether the list has a node with data and with the names of self's broker group.
+func (s sighting) hasGroupOf(self Member) bool {
+	return s.has(func(t Tags) bool { return t.isNamesake(self) && t.BrokerGroup == self.BrokerGroup })
 }
 
 // isNamesake reports whether the node knows the id of its cluster, and that cluster has the names of self's cluster.

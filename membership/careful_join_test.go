@@ -179,6 +179,39 @@ func TestNoBootstrapWhileANodeWaitsToJoin(t *testing.T) {
 	})
 }
 
+// An operator wipes a whole cluster, and the last node later than the others.
+func TestBootstrapAfterTheSightedDataIsGone(t *testing.T) {
+	t.Parallel()
+	for name, clusters := range map[string][]string{"one cluster": {"live"}, "two clusters": {"live", "copy"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testkit.Bubble(t, func(t *testing.T) {
+				first, _ := open(t, tags("n1"))
+				second, _ := open(t, tags("n2"))
+				list := []string{addr(first), addr(second)}
+				var old []*Membership
+				for _, id := range clusters {
+					m, _ := open(t, generation("n3", id))
+					old, list = append(old, m), append(list, addr(m))
+				}
+				first.KeepJoining(list)
+				second.KeepJoining(list)
+				decide := func() Decision {
+					decision, _ := Bootstrap(first.Self().Tags, first.Members(), 3)
+					return decision
+				}
+				time.Sleep(time.Minute)
+				for _, m := range old {
+					m.Close()
+				}
+				wiped, _ := open(t, tags("n3"), func(c *Config) { c.BindAddr = list[2] })
+				wiped.KeepJoining(list)
+				testkit.Eventually(t, "n1 bootstraps", func() bool { return decide() == BootstrapHere })
+			})
+		})
+	}
+}
+
 // The only node in production's list loses its disk while the drill runs.
 func TestCopyRemembersThatItsListLedToProduction(t *testing.T) {
 	t.Parallel()

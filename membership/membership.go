@@ -65,8 +65,8 @@ type Tags struct {
 	// HomeGroup names the cluster's home group, and HomeID is the first id of that group once the node knows it. Both
 	// are empty on the nodes of the home group.
 	HomeGroup, HomeID string
-	// HasSightedData: this node had no data when an address of its join list led to its broker group. It may not have
-	// joined that broker group yet. Nodes before 0.6 do not announce it.
+	// HasSightedData: the join list of this empty node leads to its broker group, which it has not joined yet. Nodes
+	// before 0.6 do not announce it.
 	HasSightedData bool
 }
 
