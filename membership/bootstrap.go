@@ -58,7 +58,7 @@ func Bootstrap(self Tags, members []Member, expect int) (decision Decision, reas
 	for _, m := range members {
 		if m.HasSightedData && m.Lives() && m.ClusterName == self.ClusterName && m.BrokerGroup == self.BrokerGroup {
 			return Wait, fmt.Sprintf("the join list of node %s has led to data of a cluster: waiting to be added to "+
-				"that cluster", m.NodeID)
+				"that cluster; if that data is gone for good, restart that node", m.NodeID)
 		}
 	}
 	if len(alien) > 0 {

@@ -37,7 +37,6 @@ func (m *Membership) isCareful(self Member) bool {
 // for the other addresses. self is this node when the round began, because an empty node can get its data meanwhile.
 func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr string)) (errs []error) {
 	var all, decisive []sighting
-	hasSightedData := false
 	m.scoutAll(addrs, func(sightings []sighting, err error) {
 		all, errs = append(all, sightings...), append(errs, err)
 		for _, s := range sightings {
@@ -49,22 +48,17 @@ func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr s
 			default:
 				join(s.addr)
 			}
-			if !self.holdsData() && s.hasGroupOf(self) {
-				hasSightedData = true
-				m.announceSighting(true)
-			}
+			m.noteSighting(s.addr, s.hasGroupOf(self))
 		}
 	})
-	rest := slices.DeleteFunc(m.joinList(), func(addr string) bool { return slices.Contains(addrs, addr) })
-	if len(decisive) > 0 {
-		m.scoutAll(rest, func(sightings []sighting, _ error) { all = append(all, sightings...) })
-		errs = append(errs, m.joinOneCluster(decisive, all, join))
+	if len(decisive) == 0 {
+		return errs
 	}
-	// The wait ends when gossip knows the node with data, or when no address of the list leads to such a node any more.
-	if m.knowsData() || !hasSightedData && len(rest) == 0 {
-		m.announceSighting(false)
-	} else if hasSightedData {
-		signal(m.wakeJoin) // The list may have been outdated, so the next round must follow soon.
+	rest := slices.DeleteFunc(m.joinList(), func(addr string) bool { return slices.Contains(addrs, addr) })
+	m.scoutAll(rest, func(sightings []sighting, _ error) { all = append(all, sightings...) })
+	errs = append(errs, m.joinOneCluster(decisive, all, join))
+	for _, s := range decisive {
+		m.noteSighting(s.addr, s.hasGroupOf(self))
 	}
 	return errs
 }
@@ -84,8 +78,22 @@ func (m *Membership) joinOneCluster(decisive, all []sighting, join func(addr str
 	return err
 }
 
-// announceSighting keeps the empty nodes from bootstrapping while this empty node waits to join their broker group.
-func (m *Membership) announceSighting(isWaiting bool) {
+// noteSighting keeps the empty nodes from bootstrapping while this node has sighted data of their broker group that
+// gossip does not know yet. An address that stops responding still counts, because data that is down must not be
+// ignored (F57).
+func (m *Membership) noteSighting(addr string, hasData bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case m.knowsData():
+		clear(m.mu.sightedData)
+	case hasData:
+		m.mu.sightedData[addr] = true
+		signal(m.wakeJoin) // The list may have been outdated, so the next round must follow soon.
+	default:
+		delete(m.mu.sightedData, addr)
+	}
+	isWaiting := len(m.mu.sightedData) > 0
 	if err := m.UpdateTags(func(t *Tags) { t.HasSightedData = isWaiting }); err != nil {
 		m.logger.Debug("could not announce whether this node waits to join its broker group", "error", err)
 	}
@@ -121,9 +129,9 @@ func (m *Membership) judge(self Member, s sighting) (isDecisive bool, _ error) {
 	if s.has(func(t Tags) bool { return t.isRelated(self) }) {
 		return false, nil
 	}
-	if self.homeID() == "" {
+	if self.homeID() == "" && s.has(func(t Tags) bool { return t.BrokerGroup == self.Home() }) {
 		// This further broker group has no cluster yet. The home group tells it if its broker name is taken.
-		return len(s.nodes) > 0, nil
+		return true, nil
 	}
 	if err := m.refuseForeign(s); err != nil {
 		return false, err

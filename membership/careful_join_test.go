@@ -2,6 +2,7 @@ package membership
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"testing"
@@ -179,6 +180,44 @@ func TestNoBootstrapWhileANodeWaitsToJoin(t *testing.T) {
 	})
 }
 
+// The restored node stops while the empty node waits for a silent address, so gossip never learns of its data.
+func TestNoBootstrapWhileTheSightedDataIsDown(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		restored, _ := open(t, generation("n9", "live"))
+		address := addr(restored)
+		empty, _ := open(t, tags("n1"), func(c *Config) { c.Tags.BootstrapExpect = 1 })
+		empty.KeepJoining([]string{address, silentAddress(t)})
+		time.Sleep(time.Second)
+		restored.Close()
+		time.Sleep(time.Minute)
+		if decision, reason := Bootstrap(empty.Self().Tags, empty.Members(), 1); decision != Wait {
+			t.Errorf("%v: %s", decision, reason)
+		}
+		restored, _ = open(t, generation("n9", "live"), func(c *Config) { c.BindAddr = address })
+		wantView(t, restored, "n1=alive n9=alive")
+	})
+}
+
+// Production's home group is down, and its further broker group has an empty node.
+func TestRestoredFurtherGroupLeavesItsOriginalAlone(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		live, wiped := furtherGroup("n4"), furtherGroup("n6")
+		live.ClusterID, live.HomeID, wiped.ClusterID = "original", "live", ""
+		original, _ := open(t, live)
+		empty, _ := open(t, wiped)
+		empty.KeepJoining([]string{addr(original)})
+		wantView(t, empty, "n4=alive n6=alive")
+		restored, _ := open(t, furtherGroup("n9"), asCopy())
+		restored.KeepJoining([]string{addr(original), addr(empty)})
+		time.Sleep(time.Minute)
+		if view(restored) != "n9=alive" || view(empty) != "n4=alive n6=alive" {
+			t.Errorf("the restored node sees %s, and the empty node sees %s", view(restored), view(empty))
+		}
+	})
+}
+
 // An operator wipes a whole cluster, and the last node later than the others.
 func TestBootstrapAfterTheSightedDataIsGone(t *testing.T) {
 	t.Parallel()
@@ -201,11 +240,11 @@ func TestBootstrapAfterTheSightedDataIsGone(t *testing.T) {
 					return decision
 				}
 				time.Sleep(time.Minute)
-				for _, m := range old {
+				for i, m := range old {
 					m.Close()
+					wiped, _ := open(t, tags(fmt.Sprint("n", 3+i)), func(c *Config) { c.BindAddr = list[2+i] })
+					wiped.KeepJoining(list)
 				}
-				wiped, _ := open(t, tags("n3"), func(c *Config) { c.BindAddr = list[2] })
-				wiped.KeepJoining(list)
 				testkit.Eventually(t, "n1 bootstraps", func() bool { return decide() == BootstrapHere })
 			})
 		})

@@ -179,10 +179,11 @@ type Membership struct {
 
 	mu struct {
 		sync.Mutex
-		joinAddrs []string
-		namesake  Member // a node of another cluster with this cluster's name, which a copy has sighted
-		left      bool
-		closed    bool
+		joinAddrs   []string
+		sightedData map[string]bool // by gossip address; see noteSighting
+		namesake    Member          // a node of another cluster with this cluster's name, which a copy has sighted
+		left        bool
+		closed      bool
 	}
 	leaveOnce sync.Once
 	leaveErr  error
@@ -221,6 +222,7 @@ func Open(cfg Config) (*Membership, error) {
 		wakeSpread: make(chan struct{}, 1),
 		wakeJoin:   make(chan struct{}, 1),
 	}
+	m.mu.sightedData = map[string]bool{}
 	m.table = newTable(cfg, logger, func() { signal(m.wakeJoin) })
 
 	ml := listConfig(cfg, logger)
