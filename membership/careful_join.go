@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"raftmq/fsm/clusterid"
 )
@@ -37,30 +38,31 @@ func (m *Membership) isCareful(self Member) bool {
 // for the other addresses. self is this node when the round began, because an empty node can get its data meanwhile.
 func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr string)) (errs []error) {
 	var all, decisive []sighting
-	m.scoutAll(addrs, func(sightings []sighting, err error) {
-		all, errs = append(all, sightings...), append(errs, err)
-		for _, s := range sightings {
-			switch isDecisive, err := m.judge(self, s); {
-			case err != nil:
-				errs = append(errs, err)
-			case isDecisive:
-				decisive = append(decisive, s)
-			default:
-				join(s.addr)
-			}
-			m.noteSighting(s.addr, s.hasGroupOf(self))
+	hasData := map[string]bool{} // for each address that has responded
+	unreached := m.scoutAll(addrs, func(s sighting) {
+		all = append(all, s)
+		hasData[s.asked] = hasData[s.asked] || s.hasGroupOf(self)
+		if hasData[s.asked] {
+			m.noteSighting(s.asked, true)
+		}
+		switch isDecisive, err := m.judge(self, s); {
+		case err != nil:
+			errs = append(errs, err)
+		case isDecisive:
+			decisive = append(decisive, s)
+		default:
+			join(s.addr)
 		}
 	})
-	if len(decisive) == 0 {
-		return errs
+	if len(decisive) > 0 {
+		rest := slices.DeleteFunc(m.joinList(), func(addr string) bool { return slices.Contains(addrs, addr) })
+		m.scoutAll(rest, func(s sighting) { all = append(all, s) })
+		errs = append(errs, m.joinOneCluster(decisive, all, join))
 	}
-	rest := slices.DeleteFunc(m.joinList(), func(addr string) bool { return slices.Contains(addrs, addr) })
-	m.scoutAll(rest, func(sightings []sighting, _ error) { all = append(all, sightings...) })
-	errs = append(errs, m.joinOneCluster(decisive, all, join))
-	for _, s := range decisive {
-		m.noteSighting(s.addr, s.hasGroupOf(self))
+	for addr, has := range hasData {
+		m.noteSighting(addr, has)
 	}
-	return errs
+	return append(errs, unreached...)
 }
 
 // joinOneCluster joins the decisive lists, unless all lists together show two clusters.
@@ -94,30 +96,35 @@ func (m *Membership) noteSighting(addr string, hasData bool) {
 		delete(m.mu.sightedData, addr)
 	}
 	isWaiting := len(m.mu.sightedData) > 0
-	if err := m.UpdateTags(func(t *Tags) { t.HasSightedData = isWaiting }); err != nil {
+	err := m.UpdateTags(func(t *Tags) {
+		t.HasSightedData, t.BootstrapExpect = isWaiting, m.cfg.Tags.BootstrapExpect
+		if isWaiting {
+			t.BootstrapExpect = 0 // Nodes before 0.6 understand only that this node is no first node.
+		}
+	})
+	if err != nil {
 		m.logger.Debug("could not announce whether this node waits to join its broker group", "error", err)
 	}
 }
 
 // scoutAll scouts all addresses at once, because a silent address takes seconds. It calls found on the caller's
-// goroutine, as each result arrives.
-func (m *Membership) scoutAll(addrs []string, found func([]sighting, error)) {
-	type result struct {
-		sightings []sighting
-		err       error
+// goroutine as each list arrives, and returns the errors of the addresses at which no node has responded.
+func (m *Membership) scoutAll(addrs []string, found func(sighting)) []error {
+	sightings, errs := make(chan sighting), make([]error, len(addrs))
+	var scouts sync.WaitGroup
+	for i, addr := range addrs {
+		if !m.own[addr] {
+			scouts.Go(func() { errs[i] = m.scout(addr, func(s sighting) { sightings <- s }) })
+		}
 	}
-	addrs = slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool { return m.own[addr] })
-	results := make(chan result, len(addrs))
-	for _, addr := range addrs {
-		go func() {
-			sightings, err := m.scout(addr)
-			results <- result{sightings, err}
-		}()
+	go func() {
+		scouts.Wait()
+		close(sightings)
+	}()
+	for s := range sightings {
+		found(s)
 	}
-	for range addrs {
-		r := <-results
-		found(r.sightings, r.err)
-	}
+	return errs
 }
 
 // judge returns why this node never joins a list. A join is decisive if it settles which cluster a node belongs to.

@@ -176,6 +176,9 @@ func TestNoBootstrapWhileANodeWaitsToJoin(t *testing.T) {
 		if decision, reason := Bootstrap(second.Self().Tags, second.Members(), 3); decision != Wait {
 			t.Errorf("%v: %s", decision, reason)
 		}
+		if waiting, _ := second.Member("n3"); waiting.BootstrapExpect != 0 {
+			t.Errorf("a node of 0.5 would count n3 as a first node: %+v", waiting)
+		}
 		wantView(t, production, "n1=alive n2=alive n3=alive n4=alive")
 	})
 }
@@ -297,7 +300,8 @@ func TestScoutReadsEachKindOfGossip(t *testing.T) {
 			testkit.Bubble(t, func(t *testing.T) {
 				reader, _ := open(t, tags("n1"), modes[0])
 				other, _ := open(t, generation("n2", "live"), modes[1])
-				seen, err := reader.scout(addr(other))
+				var seen []sighting
+				err := reader.scout(addr(other), func(s sighting) { seen = append(seen, s) })
 				if err != nil || len(seen) != 1 || len(seen[0].nodes) != 1 || seen[0].nodes[0].ClusterID != "live" {
 					t.Fatalf("scout = %+v, %v", seen, err)
 				}

@@ -180,7 +180,7 @@ type Membership struct {
 	mu struct {
 		sync.Mutex
 		joinAddrs   []string
-		sightedData map[string]bool // by gossip address; see noteSighting
+		sightedData map[string]bool // by the address in the join list; see noteSighting
 		namesake    Member          // a node of another cluster with this cluster's name, which a copy has sighted
 		left        bool
 		closed      bool

@@ -18,6 +18,7 @@ var errScouted = errors.New("membership: the scout joins no node")
 
 // sighting is the member list of the node at a gossip address.
 type sighting struct {
+	asked string // as the caller has named it, perhaps with a host name
 	addr  string // with an IP address
 	nodes []sightedNode
 }
@@ -34,12 +35,12 @@ type sightedNode struct {
 }
 
 // scout reads the member lists behind an address without making this node known there. A host name can lead to several
-// nodes. The error is nil if any node has responded.
+// nodes, and found gets each list as it arrives. The error is nil if any node has responded.
 //
 // memberlist can read a list only in exchange for its own list. The scout is therefore a memberlist of its own, whose
 // only node has left. Nodes of every release ignore such a list.
-func (m *Membership) scout(addr string) ([]sighting, error) {
-	s := &scout{Transport: m.transport, self: m.table.self().GossipAddr}
+func (m *Membership) scout(addr string, found func(sighting)) error {
+	s := &scout{Transport: m.transport, self: m.table.self().GossipAddr, asked: addr, found: found}
 	c := listConfig(m.cfg, m.logger)
 	c.Name, c.Merge, c.Transport, c.Keyring = scoutName, s, s, m.ring
 	c.GossipInterval, c.ProbeInterval, c.PushPullInterval = 0, 0, 0
@@ -53,29 +54,31 @@ func (m *Membership) scout(addr string) ([]sighting, error) {
 	}
 	list, err := memberlist.Create(c)
 	if err != nil {
-		return nil, fmt.Errorf("membership: start the scout: %w", err)
+		return fmt.Errorf("membership: start the scout: %w", err)
 	}
 	defer func() { _ = list.Shutdown() }()
 	_ = list.Leave(0) // Without a member to tell, it neither waits nor fails.
 	for range attempts {
 		_, err = list.Join([]string{addr})
-		if len(s.sightings) > 0 {
-			return s.sightings, nil
+		if s.hasFound {
+			return nil
 		}
 		if s.dialed == "" {
 			break
 		}
 	}
-	return nil, joinError(addr, err)
+	return joinError(addr, err)
 }
 
 // scout is the transport and the merge delegate of the scout's memberlist. It opens streams and receives nothing else.
 // Join dials and merges on its caller's goroutine, so the fields need no lock.
 type scout struct {
 	memberlist.Transport
-	self      string // this node's gossip address
-	dialed    string // of the last stream
-	sightings []sighting
+	self     string // this node's gossip address
+	asked    string
+	dialed   string // of the last stream
+	found    func(sighting)
+	hasFound bool
 }
 
 func (s *scout) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
@@ -91,9 +94,9 @@ func (*scout) PacketCh() <-chan *memberlist.Packet { return nil }
 func (*scout) StreamCh() <-chan net.Conn           { return nil }
 func (*scout) Shutdown() error                     { return nil }
 
-// NotifyMerge records the living nodes of a list, except this node.
+// NotifyMerge reports the living nodes of a list, except this node.
 func (s *scout) NotifyMerge(nodes []*memberlist.Node) error {
-	seen := sighting{addr: s.dialed}
+	seen := sighting{asked: s.asked, addr: s.dialed}
 	for _, n := range nodes {
 		if isGone(n) || n.Address() == s.self {
 			continue
@@ -101,6 +104,7 @@ func (s *scout) NotifyMerge(nodes []*memberlist.Node) error {
 		m, _, err := member(n)
 		seen.nodes = append(seen.nodes, sightedNode{Member: m, raw: n, err: err})
 	}
-	s.sightings = append(s.sightings, seen)
+	s.hasFound = true
+	s.found(seen)
 	return errScouted
 }
