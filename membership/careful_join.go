@@ -38,13 +38,9 @@ func (m *Membership) isCareful(self Member) bool {
 // for the other addresses. self is this node when the round began, because an empty node can get its data meanwhile.
 func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr string)) (errs []error) {
 	var all, decisive []sighting
-	hasData := map[string]bool{} // for each address that has responded
 	unreached := m.scoutAll(addrs, func(s sighting) {
 		all = append(all, s)
-		hasData[s.asked] = hasData[s.asked] || s.hasGroupOf(self)
-		if hasData[s.asked] {
-			m.noteSighting(s.asked, true)
-		}
+		m.noteSighting(s)
 		switch isDecisive, err := m.judge(self, s); {
 		case err != nil:
 			errs = append(errs, err)
@@ -59,9 +55,7 @@ func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr s
 		m.scoutAll(rest, func(s sighting) { all = append(all, s) })
 		errs = append(errs, m.joinOneCluster(decisive, all, join))
 	}
-	for addr, has := range hasData {
-		m.noteSighting(addr, has)
-	}
+	m.noteSighting(sighting{}) // The joins may have ended the wait.
 	return append(errs, unreached...)
 }
 
@@ -81,28 +75,25 @@ func (m *Membership) joinOneCluster(decisive, all []sighting, join func(addr str
 }
 
 // noteSighting keeps the empty nodes from bootstrapping while this node has sighted data of their broker group that
-// gossip does not know yet. An address that stops responding still counts, because data that is down must not be
-// ignored (F57).
-func (m *Membership) noteSighting(addr string, hasData bool) {
+// gossip does not know yet. As in Bootstrap, a node with data counts until a node with its id has none, also while it
+// is down (F57).
+func (m *Membership) noteSighting(s sighting) {
+	self := m.table.self()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch {
-	case m.knowsData():
+	for _, n := range s.nodes {
+		if n.isNamesake(self) && n.BrokerGroup == self.BrokerGroup {
+			m.mu.sightedData[n.NodeID] = true
+		}
+	}
+	for _, member := range m.Members() {
+		delete(m.mu.sightedData, member.NodeID) // Gossip knows whether that node has data.
+	}
+	if m.knowsData() {
 		clear(m.mu.sightedData)
-	case hasData:
-		m.mu.sightedData[addr] = true
-		signal(m.wakeJoin) // The list may have been outdated, so the next round must follow soon.
-	default:
-		delete(m.mu.sightedData, addr)
 	}
 	isWaiting := len(m.mu.sightedData) > 0
-	err := m.UpdateTags(func(t *Tags) {
-		t.HasSightedData, t.BootstrapExpect = isWaiting, m.cfg.Tags.BootstrapExpect
-		if isWaiting {
-			t.BootstrapExpect = 0 // Nodes before 0.6 understand only that this node is no first node.
-		}
-	})
-	if err != nil {
+	if err := m.UpdateTags(func(t *Tags) { t.HasSightedData = isWaiting }); err != nil {
 		m.logger.Debug("could not announce whether this node waits to join its broker group", "error", err)
 	}
 }
@@ -193,11 +184,6 @@ func (m *Membership) checkOneCluster(all []sighting) error {
 	}
 	return fmt.Errorf("%w with the name %q: %s; name only the nodes of one cluster in the join list of node %s",
 		ErrTwoClusters, self.ClusterName, strings.Join(slices.Sorted(maps.Values(examples)), ", and "), self.NodeID)
-}
-
-// hasGroupOf reports whether the list has a node with data and with the names of self's broker group.
-func (s sighting) hasGroupOf(self Member) bool {
-	return s.has(func(t Tags) bool { return t.isNamesake(self) && t.BrokerGroup == self.BrokerGroup })
 }
 
 // isNamesake reports whether the node knows the id of its cluster, and that cluster has the names of self's cluster.

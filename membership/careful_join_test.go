@@ -2,7 +2,6 @@ package membership
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"testing"
@@ -176,9 +175,6 @@ func TestNoBootstrapWhileANodeWaitsToJoin(t *testing.T) {
 		if decision, reason := Bootstrap(second.Self().Tags, second.Members(), 3); decision != Wait {
 			t.Errorf("%v: %s", decision, reason)
 		}
-		if waiting, _ := second.Member("n3"); waiting.BootstrapExpect != 0 {
-			t.Errorf("a node of 0.5 would count n3 as a first node: %+v", waiting)
-		}
 		wantView(t, production, "n1=alive n2=alive n3=alive n4=alive")
 	})
 }
@@ -193,12 +189,18 @@ func TestNoBootstrapWhileTheSightedDataIsDown(t *testing.T) {
 		empty.KeepJoining([]string{address, silentAddress(t)})
 		time.Sleep(time.Second)
 		restored.Close()
+		// Behind a shared host name, other empty nodes go on responding at that address.
+		other, _ := open(t, tags("n2"), func(c *Config) { c.BindAddr, c.Tags.BootstrapExpect = address, 1 })
 		time.Sleep(time.Minute)
+		other.Close()
 		if decision, reason := Bootstrap(empty.Self().Tags, empty.Members(), 1); decision != Wait {
 			t.Errorf("%v: %s", decision, reason)
 		}
 		restored, _ = open(t, generation("n9", "live"), func(c *Config) { c.BindAddr = address })
-		wantView(t, restored, "n1=alive n9=alive")
+		testkit.Eventually(t, "the empty node joins the restored node", func() bool {
+			_, isKnown := restored.Member("n1")
+			return isKnown
+		})
 	})
 }
 
@@ -243,11 +245,11 @@ func TestBootstrapAfterTheSightedDataIsGone(t *testing.T) {
 					return decision
 				}
 				time.Sleep(time.Minute)
-				for i, m := range old {
+				for _, m := range old {
 					m.Close()
-					wiped, _ := open(t, tags(fmt.Sprint("n", 3+i)), func(c *Config) { c.BindAddr = list[2+i] })
-					wiped.KeepJoining(list)
 				}
+				wiped, _ := open(t, tags("n3"), func(c *Config) { c.BindAddr = list[2] })
+				wiped.KeepJoining(list)
 				testkit.Eventually(t, "n1 bootstraps", func() bool { return decide() == BootstrapHere })
 			})
 		})

@@ -66,7 +66,7 @@ type Tags struct {
 	// are empty on the nodes of the home group.
 	HomeGroup, HomeID string
 	// HasSightedData: the join list of this empty node leads to its broker group, which it has not joined yet. Nodes
-	// before 0.6 do not announce it.
+	// before 0.6 do not announce it, and read it as HasData.
 	HasSightedData bool
 }
 
@@ -180,7 +180,7 @@ type Membership struct {
 	mu struct {
 		sync.Mutex
 		joinAddrs   []string
-		sightedData map[string]bool // by the address in the join list; see noteSighting
+		sightedData map[string]bool // by node id; see noteSighting
 		namesake    Member          // a node of another cluster with this cluster's name, which a copy has sighted
 		left        bool
 		closed      bool

@@ -18,7 +18,6 @@ var errScouted = errors.New("membership: the scout joins no node")
 
 // sighting is the member list of the node at a gossip address.
 type sighting struct {
-	asked string // as the caller has named it, perhaps with a host name
 	addr  string // with an IP address
 	nodes []sightedNode
 }
@@ -40,7 +39,7 @@ type sightedNode struct {
 // memberlist can read a list only in exchange for its own list. The scout is therefore a memberlist of its own, whose
 // only node has left. Nodes of every release ignore such a list.
 func (m *Membership) scout(addr string, found func(sighting)) error {
-	s := &scout{Transport: m.transport, self: m.table.self().GossipAddr, asked: addr, found: found}
+	s := &scout{Transport: m.transport, self: m.table.self().GossipAddr, found: found}
 	c := listConfig(m.cfg, m.logger)
 	c.Name, c.Merge, c.Transport, c.Keyring = scoutName, s, s, m.ring
 	c.GossipInterval, c.ProbeInterval, c.PushPullInterval = 0, 0, 0
@@ -75,7 +74,6 @@ func (m *Membership) scout(addr string, found func(sighting)) error {
 type scout struct {
 	memberlist.Transport
 	self     string // this node's gossip address
-	asked    string
 	dialed   string // of the last stream
 	found    func(sighting)
 	hasFound bool
@@ -96,7 +94,7 @@ func (*scout) Shutdown() error                     { return nil }
 
 // NotifyMerge reports the living nodes of a list, except this node.
 func (s *scout) NotifyMerge(nodes []*memberlist.Node) error {
-	seen := sighting{asked: s.asked, addr: s.dialed}
+	seen := sighting{addr: s.dialed}
 	for _, n := range nodes {
 		if isGone(n) || n.Address() == s.self {
 			continue

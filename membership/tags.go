@@ -109,8 +109,8 @@ func encodeTags(t Tags, leaving bool) ([]byte, error) {
 	if t.NeverVotes {
 		flags |= flagNoVote
 	}
-	if t.HasSightedData {
-		flags |= flagSighted
+	if t.HasSightedData && !t.HasData {
+		flags |= flagSighted | flagHasData // Nodes before 0.6 know only the second flag, and then do not bootstrap.
 	}
 	b = appendNumber(b, tagExpect, uint64(t.BootstrapExpect))
 	b = appendNumber(b, tagFlags, flags)
@@ -171,7 +171,7 @@ func decodeTags(nodeID string, b []byte) (t Tags, leaving bool, err error) {
 				}
 				t.BootstrapExpect = int(num)
 			case tagFlags:
-				t.HasData = num&flagHasData != 0
+				t.HasData = num&(flagHasData|flagSighted) == flagHasData
 				leaving = num&flagLeaving != 0
 				t.DiskFull = num&flagFull != 0
 				t.FetchesLog = num&flagFetches != 0

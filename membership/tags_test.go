@@ -46,7 +46,7 @@ func TestTagsFormat(t *testing.T) {
 		{"draining", Tags{NodeID: "n1", Draining: true}, false, "01" + "090110"},
 		{"with gossip keys", Tags{NodeID: "n1", Decrypts: true}, false, "01" + "090120"},
 		{"never votes", Tags{NodeID: "n1", NeverVotes: true}, false, "01" + "090140"},
-		{"has sighted data", Tags{NodeID: "n1", HasSightedData: true}, false, "01" + "09028001"},
+		{"has sighted data", Tags{NodeID: "n1", HasSightedData: true}, false, "01" + "09028101"},
 		{"full disk", Tags{NodeID: "n1", HasData: true, DiskFull: true}, true, "01" + "090107"},
 	} {
 		b, err := encodeTags(tt.tags, tt.leaving)
