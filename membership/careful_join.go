@@ -50,12 +50,14 @@ func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr s
 			join(s.addr)
 		}
 	})
+	rest := slices.DeleteFunc(m.joinList(), func(addr string) bool { return slices.Contains(addrs, addr) })
 	if len(decisive) > 0 {
-		rest := slices.DeleteFunc(m.joinList(), func(addr string) bool { return slices.Contains(addrs, addr) })
 		m.scoutAll(rest, func(s sighting) { all = append(all, s) })
 		errs = append(errs, m.joinOneCluster(decisive, all, join))
 	}
-	m.noteSighting(sighting{}) // The joins may have ended the wait.
+	if len(decisive) > 0 || len(rest) == 0 {
+		m.reconsiderSightings(all)
+	}
 	return append(errs, unreached...)
 }
 
@@ -72,30 +74,6 @@ func (m *Membership) joinOneCluster(decisive, all []sighting, join func(addr str
 		}
 	}
 	return err
-}
-
-// noteSighting keeps the empty nodes from bootstrapping while this node has sighted data of their broker group that
-// gossip does not know yet. As in Bootstrap, a node with data counts until a node with its id has none, also while it
-// is down (F57).
-func (m *Membership) noteSighting(s sighting) {
-	self := m.table.self()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, n := range s.nodes {
-		if n.isNamesake(self) && n.BrokerGroup == self.BrokerGroup {
-			m.mu.sightedData[n.NodeID] = true
-		}
-	}
-	for _, member := range m.Members() {
-		delete(m.mu.sightedData, member.NodeID) // Gossip knows whether that node has data.
-	}
-	if m.knowsData() {
-		clear(m.mu.sightedData)
-	}
-	isWaiting := len(m.mu.sightedData) > 0
-	if err := m.UpdateTags(func(t *Tags) { t.HasSightedData = isWaiting }); err != nil {
-		m.logger.Debug("could not announce whether this node waits to join its broker group", "error", err)
-	}
 }
 
 // scoutAll scouts all addresses at once, because a silent address takes seconds. It calls found on the caller's

@@ -223,6 +223,35 @@ func TestRestoredFurtherGroupLeavesItsOriginalAlone(t *testing.T) {
 	})
 }
 
+// New hosts have the settings of production, with its node ids.
+func TestNoBootstrapBesideNodesWithTheSameIDs(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		var list []string
+		var empty []*Membership
+		for _, id := range []string{"n1", "n2", "n3"} {
+			production, _ := open(t, generation(id, "live"))
+			m, _ := open(t, tags(id))
+			list, empty = append(list, addr(production), addr(m)), append(empty, m)
+			if _, err := production.Join(list[:1]); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := m.Join(list[1:2]); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, m := range empty {
+			m.KeepJoining(list)
+		}
+		for range 100 {
+			time.Sleep(beat)
+			if decision, reason := Bootstrap(empty[0].Self().Tags, empty[0].Members(), 3); decision != Wait {
+				t.Fatalf("%v: %s", decision, reason)
+			}
+		}
+	})
+}
+
 // An operator wipes a whole cluster, and the last node later than the others.
 func TestBootstrapAfterTheSightedDataIsGone(t *testing.T) {
 	t.Parallel()
