@@ -183,9 +183,16 @@ func TestNoBootstrapWhileANodeWaitsToJoin(t *testing.T) {
 func TestNoBootstrapWhileTheSightedDataIsDown(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
+		empty, _ := open(t, tags("n1"), func(c *Config) { c.Tags.BootstrapExpect = 1 })
+		beforeRestore, _ := open(t, tags("n9"))
+		if _, err := beforeRestore.Join([]string{addr(empty)}); err != nil {
+			t.Fatal(err)
+		}
+		wantView(t, empty, "n1=alive n9=alive")
+		beforeRestore.Close()
+		time.Sleep(time.Minute)
 		restored, _ := open(t, generation("n9", "live"))
 		address := addr(restored)
-		empty, _ := open(t, tags("n1"), func(c *Config) { c.Tags.BootstrapExpect = 1 })
 		empty.KeepJoining([]string{address, silentAddress(t)})
 		time.Sleep(time.Second)
 		restored.Close()

@@ -16,7 +16,7 @@ func (m *Membership) noteSighting(s sighting) {
 }
 
 // reconsiderSightings follows a round through the whole join list. As in Bootstrap, a node with data counts also while
-// it is down (F57). It is forgotten only when no list has it any more, and a member has taken its id.
+// it is down (F57). It is forgotten only when no list has it any more, and a living member has its id.
 func (m *Membership) reconsiderSightings(round []sighting) {
 	var holders []string
 	for _, s := range round {
@@ -25,7 +25,7 @@ func (m *Membership) reconsiderSightings(round []sighting) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, member := range m.Members() {
-		if !slices.Contains(holders, member.NodeID) {
+		if member.Lives() && !slices.Contains(holders, member.NodeID) {
 			delete(m.mu.sightedData, member.NodeID)
 		}
 	}
