@@ -21,6 +21,10 @@ import (
 // name. Refused lists it.
 var ErrTwoClusters = errors.New("membership: the join list leads to two clusters")
 
+// ErrBrokerNameTaken: this node belongs to a restored further broker group, and does not join a cluster that has
+// another broker group with its name. Refused lists it.
+var ErrBrokerNameTaken = errors.New("membership: the broker name is taken")
+
 // Copy describes a cluster that was restored without replacing its original.
 type Copy interface {
 	// IsCopy reports whether this node belongs to such a cluster, or cannot rule that out.
@@ -106,13 +110,29 @@ func (m *Membership) judge(self Member, s sighting) (isDecisive bool, _ error) {
 		return false, nil
 	}
 	if self.homeID() == "" && s.has(func(t Tags) bool { return t.BrokerGroup == self.Home() }) {
-		// This further broker group has no cluster yet. The home group tells it if its broker name is taken.
-		return true, nil
+		// This further broker group has no cluster yet. The home group would refuse a broker name that is taken, but
+		// only after the join, which shows that cluster the empty nodes of this copy.
+		return true, m.refuseTakenName(self, s)
 	}
 	if err := m.refuseForeign(s); err != nil {
 		return false, err
 	}
 	return len(s.nodes) > 0 && !s.has(m.cfg.Copy.HasMember), nil
+}
+
+// refuseTakenName refuses a list in which an admitted broker group has the name of self's unrelated broker group.
+func (m *Membership) refuseTakenName(self Member, s sighting) error {
+	for _, n := range s.nodes {
+		if n.isNamesake(self) && n.BrokerGroup == self.BrokerGroup {
+			err := fmt.Errorf("%w: the cluster has a broker group %s already, with node %s at %s. For a drill, name "+
+				"only nodes of the drill in --join. To replace that broker group, restore its backup with --replace",
+				ErrBrokerNameTaken, n.BrokerGroup, n.NodeID, n.GossipAddr)
+			m.table.refuse(refusal{n.Member, err})
+			m.rememberNamesake(n.Member)
+			return err
+		}
+	}
+	return nil
 }
 
 // refuseForeign refuses the nodes of a list that cannot be members, and returns the first reason.
@@ -127,12 +147,17 @@ func (m *Membership) refuseForeign(s sighting) (first error) {
 			first = cmp.Or(first, err)
 		}
 		if err != nil && n.isNamesake(m.table.self()) {
-			m.mu.Lock()
-			m.mu.namesake = n.Member
-			m.mu.Unlock()
+			m.rememberNamesake(n.Member)
 		}
 	}
 	return first
+}
+
+// rememberNamesake notes a node of another cluster with the name of this node's cluster.
+func (m *Membership) rememberNamesake(n Member) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.namesake = n
 }
 
 // checkOneCluster returns an error if this node and the sighted nodes belong to several clusters with one name. An
@@ -149,6 +174,7 @@ func (m *Membership) checkOneCluster(all []sighting) error {
 	m.mu.Lock()
 	note(m.mu.namesake, "had")
 	m.mu.Unlock()
+	hasMetAnotherCluster := len(examples) > 0
 	for _, s := range all {
 		for _, n := range s.nodes {
 			note(n.Member, "has")
@@ -156,6 +182,8 @@ func (m *Membership) checkOneCluster(all []sighting) error {
 	}
 	if id := self.homeID(); id != "" {
 		examples[id] = "this node has the cluster id " + id
+	} else if hasMetAnotherCluster {
+		examples[id] = "this node belongs to another broker group " + self.BrokerGroup
 	}
 	if len(examples) <= 1 {
 		return nil

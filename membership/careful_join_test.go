@@ -211,6 +211,36 @@ func TestNoBootstrapWhileTheSightedDataIsDown(t *testing.T) {
 	})
 }
 
+// The restored node has production's list, which also names a wiped node of production that has not joined yet.
+func TestRestoredFurtherGroupStaysOutOfAClusterWithItsBrokerName(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		live, wiped, added := furtherGroup("n4"), furtherGroup("n6"), furtherGroup("n8")
+		live.ClusterID, live.HomeID, wiped.ClusterID, added.ClusterID = "original", "live", "", ""
+		home, _ := open(t, generation("n1", "live"))
+		original, _ := open(t, live)
+		original.KeepJoining([]string{addr(home)})
+		wantView(t, home, "n1=alive n4=alive")
+		emptyOfProduction, _ := open(t, wiped)
+		restored, _ := open(t, furtherGroup("n9"), asCopy())
+		emptyOfDrill, _ := open(t, added)
+		emptyOfDrill.KeepJoining([]string{addr(restored)})
+		wantView(t, restored, "n8=alive n9=alive")
+
+		restored.KeepJoining([]string{addr(emptyOfProduction), addr(home)})
+		if _, err := restored.Join([]string{addr(home)}); !errors.Is(err, ErrBrokerNameTaken) {
+			t.Errorf("the join has returned %v", err)
+		}
+		if _, err := restored.Join([]string{addr(emptyOfProduction)}); !errors.Is(err, ErrTwoClusters) {
+			t.Errorf("the join of the wiped node has returned %v", err)
+		}
+		time.Sleep(time.Minute)
+		if view(home) != "n1=alive n4=alive" || view(restored) != "n8=alive n9=alive" {
+			t.Errorf("production sees %s, and the restored node sees %s", view(home), view(restored))
+		}
+	})
+}
+
 // Production's home group is down, and its further broker group has an empty node.
 func TestRestoredFurtherGroupLeavesItsOriginalAlone(t *testing.T) {
 	t.Parallel()

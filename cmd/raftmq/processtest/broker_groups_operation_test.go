@@ -155,6 +155,9 @@ func TestBackupOfBrokerGroups(t *testing.T) {
 	if s := startServer(t, drill...); s.exit() == 0 || !strings.Contains(s.stderr.String(), "group b already") {
 		t.Errorf("the copy was not refused:\n%s", s.stderr.String())
 	}
+	if log := a.stderr.String(); strings.Contains(log, "node=b-0") {
+		t.Errorf("the home group has met the copy, and so would have met the copy's empty nodes:\n%s", log)
+	}
 	c.awaitGroup("b")
 
 	b.kill()

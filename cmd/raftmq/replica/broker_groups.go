@@ -164,6 +164,9 @@ func (r *Replica) joinHome(apply func([]byte) error) (err error) {
 		} else if _, refused := errors.AsType[directory.Refusal](err); refused {
 			r.fail(fmt.Errorf("this broker group cannot join its cluster: %w", err))
 			return true
+		} else if taken := r.checkNameIsFree(); taken != nil {
+			r.fail(fmt.Errorf("this broker group cannot join its cluster: %w", taken))
+			return true
 		} else if err.Error() != logged {
 			logged = err.Error()
 			r.logger.Info("waiting for the home group", "home-group", r.cfg.Home(), "reason", err)
@@ -172,6 +175,20 @@ func (r *Replica) joinHome(apply func([]byte) error) (err error) {
 		return s.Role != raftnode.Leader || s.Term != term
 	})
 	return err
+}
+
+// checkNameIsFree returns an error if gossip has kept this node out of a cluster that has its broker name, so that no
+// home group will respond. A home group that has contacted this node decides by itself.
+func (r *Replica) checkNameIsFree() error {
+	if slices.ContainsFunc(r.members.Members(), func(m membership.Member) bool { return m.BrokerGroup == r.cfg.Home() }) {
+		return nil
+	}
+	for _, refused := range r.members.Refused() {
+		if errors.Is(refused.Reason, membership.ErrBrokerNameTaken) {
+			return refused.Reason
+		}
+	}
+	return nil
 }
 
 // joinOnce fixes the group's id before the home group learns it, so that the next leader can repeat any step.
