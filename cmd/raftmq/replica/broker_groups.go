@@ -180,7 +180,8 @@ func (r *Replica) joinHome(apply func([]byte) error) (err error) {
 // checkNameIsFree returns an error if gossip has kept this node out of a cluster that has its broker name, so that no
 // home group will respond. A home group that has contacted this node decides by itself.
 func (r *Replica) checkNameIsFree() error {
-	if slices.ContainsFunc(r.members.Members(), func(m membership.Member) bool { return m.BrokerGroup == r.cfg.Home() }) {
+	isOfHome := func(m membership.Member) bool { return m.BrokerGroup == r.cfg.Home() }
+	if slices.ContainsFunc(r.members.Members(), isOfHome) {
 		return nil
 	}
 	for _, refused := range r.members.Refused() {
