@@ -202,15 +202,17 @@ func TestRetentionAndWritesDuringCatchUp(t *testing.T) {
 	}
 	during := 0
 	for {
+		// The file is checked before the status, because the leader may delete it as soon as the last byte is fetched.
+		_, missing := os.Stat(segment(state.CatchUp.To - 1))
 		s, err := n.Status(withTimeout(t, 30*time.Second))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s.CatchUp == nil || s.CatchUp.State != "fetching" || s.CatchUp.At >= lead.LogMin {
+		if s.CatchUp == nil || s.CatchUp.State != "fetching" || s.CatchUp.At >= min(lead.LogMin, s.CatchUp.To) {
 			break
 		}
-		if _, err := os.Stat(segment(s.CatchUp.To - 1)); err != nil {
-			t.Errorf("at %d of %d: %v", s.CatchUp.At, s.CatchUp.To, err)
+		if missing != nil {
+			t.Errorf("at %d of %d: %v", s.CatchUp.At, s.CatchUp.To, missing)
 		}
 		during++
 		time.Sleep(100 * time.Millisecond) // between two looks
