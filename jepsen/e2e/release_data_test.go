@@ -111,7 +111,7 @@ func (r *released) administer(bin, line string, texts ...string) string {
 // ask sends a request to the leader, which must take it.
 func (r *released) ask(cmd *remoting.Command) *remoting.Command {
 	r.t.Helper()
-	resp := invoke(r.t, r.leading, cmd)
+	resp := r.invoke(cmd)
 	if resp.Code != remoting.ResponseSuccess {
 		r.t.Fatalf("request %d about %q: %d %s", cmd.Code, cmd.GetString("topic"), resp.Code, resp.Remark)
 	}
@@ -147,7 +147,7 @@ func (r *released) decode(b []byte) (messages []record.Message) {
 // queued are the bodies in a topic's first queue.
 func (r *released) queued(topic string) []string {
 	r.t.Helper()
-	resp := invoke(r.t, r.leading, pullRequest(topic, 0, 0, 0))
+	resp := r.invoke(pullRequest(topic, 0, 0, 0))
 	return bodies([][]record.Message{r.decode(resp.Body)})[0]
 }
 
@@ -385,7 +385,7 @@ func (r *released) tryPop(name string, order bool) *remoting.Command {
 	cmd := &remoting.Command{Code: remoting.RequestPopMessage}
 	(&remoting.PopHeader{ConsumerGroup: name, Topic: name, QueueID: -1, MaxMsgNums: 1, FromFirst: true, Order: order,
 		InvisibleTime: time.Hour.Milliseconds()}).Encode(cmd)
-	return invoke(r.t, r.leading, cmd)
+	return r.invoke(cmd)
 }
 
 func (r *released) popsNothing(name string, order bool) {

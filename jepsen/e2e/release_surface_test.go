@@ -285,7 +285,7 @@ func (r *released) commands(bin string, offered map[string][]string, run string)
 
 func (r *released) placeholders(run, dir string) *strings.Replacer {
 	leader := r.leaderNode()
-	r.leading = dial(r.t, leader.Addrs.Client) // The commands can take longer than a connection may be idle.
+	r.connect(leader.Addrs.Client)
 	handle := ""
 	if r.level >= releaseLevels[thirdRelease] {
 		r.send("timer-released", "m", "TIMER_DELAY_SEC", "90000", "UNIQ_KEY", fmt.Sprintf("%X", run))

@@ -11,10 +11,12 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"raftmq/fsm/command"
 	"raftmq/jepsen/cluster"
 	"raftmq/transport/client"
+	"raftmq/transport/remoting"
 )
 
 // The commits whose stores and nodes every later version works with.
@@ -76,11 +78,14 @@ func buildRelease(commit string) (string, error) {
 // serve clients without them.
 type released struct {
 	*scriptCluster
-	old     string // the release's raftmq
-	level   int
-	flags   []string
-	leading *client.Client
-	kept    []keepsake
+	old   string // the release's raftmq
+	level int
+	flags []string
+	kept  []keepsake
+
+	leaderAddr string
+	leading    *client.Client // to leaderAddr
+	lastUse    time.Time      // of leading
 
 	fromBackup bool
 }
@@ -116,7 +121,23 @@ func (r *released) security(name string) string { return filepath.Join(r.dir, "s
 func (r *released) settle() {
 	r.t.Helper()
 	r.tool("cluster", "wait")
-	r.leading = dial(r.t, r.leaderNode().Addrs.Client)
+	r.connect(r.leaderNode().Addrs.Client)
+}
+
+func (r *released) connect(leaderAddr string) {
+	r.t.Helper()
+	r.leaderAddr, r.leading, r.lastUse = leaderAddr, dial(r.t, leaderAddr), time.Now()
+}
+
+// invoke sends a request to the leader. A node closes a connection that has been idle for two minutes, and the commands
+// between two requests can take that long on a busy machine.
+func (r *released) invoke(cmd *remoting.Command) *remoting.Command {
+	r.t.Helper()
+	if time.Since(r.lastUse) > time.Minute {
+		r.connect(r.leaderAddr)
+	}
+	r.lastUse = time.Now()
+	return invoke(r.t, r.leading, cmd)
 }
 
 func (r *released) leaderNode() *cluster.Node {
