@@ -36,7 +36,7 @@ const (
 type Config struct {
 	Binary string        // the raftmq executable
 	Dir    string        // for the nodes' data and logs, the backup, and the history of the last round
-	Time   time.Duration // after which no round begins
+	Time   time.Duration // after which a round begins only if the judge needs more samples
 	// PlantLeak leaves the topics, consumer groups and users of all visitors behind, to prove that the judge notices.
 	PlantLeak bool
 	Flags     []string // further flags of the servers
@@ -126,7 +126,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 
 func (r *run) rounds(ctx context.Context) error {
 	r.began = time.Now()
-	for number := 1; time.Since(r.began) < r.cfg.Time; number++ {
+	for number := 1; time.Since(r.began) < r.cfg.Time || !canJudge(r.report.times); number++ {
 		next := time.After(roundEvery)
 		if err := r.round(ctx, number); err != nil {
 			return fmt.Errorf("round %d with the workload %s: %w", number, kindOf(number), err)

@@ -15,6 +15,17 @@ const (
 // warmUp is the first part of a run, in which the commit log, the backup and the caches fill up. It is not judged.
 func warmUp(length time.Duration) time.Duration { return length * 2 / 5 }
 
+// firstJudged returns the index of the first sample after the warm-up, given the times of all samples.
+func firstJudged(times []time.Duration) int {
+	first, _ := slices.BinarySearch(times, warmUp(times[len(times)-1]))
+	return first
+}
+
+// canJudge reports whether enough samples follow the warm-up.
+func canJudge(times []time.Duration) bool {
+	return len(times) > 0 && len(times)-firstJudged(times) >= leastSamples
+}
+
 // series has the values of one figure, with one value for each sample.
 type series struct {
 	name   string
@@ -38,11 +49,10 @@ type verdict struct {
 
 // judge judges a series whose samples were taken at the given times.
 func (s *series) judge(times []time.Duration) verdict {
-	first, _ := slices.BinarySearch(times, warmUp(times[len(times)-1]))
-	values := s.values[first:]
-	if len(values) < leastSamples {
+	if !canJudge(times) {
 		return verdict{outcome: tooShort}
 	}
+	values := s.values[firstJudged(times):]
 	half := len(values) / 2
 	v := verdict{earlier: median(values[:half]), later: median(values[half:]), outcome: levelsOff}
 	v.limit = v.earlier*(1+allowedGrowth) + s.noise

@@ -42,7 +42,7 @@ and one gateway never restart. Their memory, descriptors and files are sampled, 
 	}
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.DurationVar(&f.cfg.Time, "time", 90*time.Minute, "`duration` after which no round begins")
+	fs.DurationVar(&f.cfg.Time, "time", 90*time.Minute, "`duration` after which only missing samples are taken")
 	fs.StringVar(&f.svg, "svg", "", "`file` for the plots (default beside the run's folder)")
 	fs.StringVar(&f.markdown, "markdown", "", "write the tables to this `file` too, in Markdown")
 	fs.BoolVar(&f.cfg.PlantLeak, "plant-leak", false,
