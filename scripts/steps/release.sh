@@ -19,6 +19,7 @@ release() {
   stage storm_suites
   stage java_suites sdk_suites
   stage name_conflict_suites
+  stage framework_suites
   stage moving_suites delivery_suites operator_suites application_suites
 }
 
@@ -168,9 +169,14 @@ backup_suites() {
   suite 6 backups scripts/test-backups --in-short --runs 5 check restore quiet losses
 }
 
-# The part names starts many JVMs. Beside the next stage, RocketMQ's mqadmin does not get its response within 5 s.
+# The part names starts many JVMs. Beside the last stage, RocketMQ's mqadmin does not get its response within 5 s.
 name_conflict_suites() {
   [ "$form" = full ] || suite 4 moving-names scripts/test-moving names # In the full form, the step moving runs it.
+}
+
+# The frameworks keep a core busy. Beside the last stage, Java with the tracing agent can need two minutes to start.
+framework_suites() {
+  suite 2 frameworks process_test TestFrameworks -frameworks -timeout 20m
 }
 
 # The following suites mostly wait for clocks. They have network namespaces or ports of their own.
@@ -195,7 +201,6 @@ operator_suites() {
 application_suites() {
   suite 4 systemd scripts/test-systemd
   suite 1 autoscaling process_test TestAutoscalingByPrometheus -frameworks
-  suite 4 frameworks process_test TestFrameworks -frameworks -timeout 20m
   suite 4 gateway-pairs scripts/bench gateway pairs
   suite 1 programs-lite scripts/programs --lite --programs "$(pick 500 10000)"
 }
