@@ -2,6 +2,7 @@ package membership
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,16 +22,15 @@ import (
 // name. Refused lists it.
 var ErrTwoClusters = errors.New("membership: the join list leads to two clusters")
 
-// ErrBrokerNameTaken: this node belongs to a restored further broker group, and does not join a cluster that has
-// another broker group with its name. Refused lists it.
-var ErrBrokerNameTaken = errors.New("membership: the broker name is taken")
-
 // Copy describes a cluster that was restored without replacing its original.
 type Copy interface {
 	// IsCopy reports whether this node belongs to such a cluster, or cannot rule that out.
 	IsCopy() bool
 	// HasMember reports whether the cluster has a member with a node's id and address.
 	HasMember(Tags) bool
+	// ListedID asks the leader of a home group for the id under which its cluster lists a broker group. The id is empty
+	// if the cluster has no broker group with that name.
+	ListedID(ctx context.Context, leader Tags, brokerGroup string) (string, error)
 }
 
 // isCareful reports whether this node reads member lists before it joins.
@@ -109,30 +109,11 @@ func (m *Membership) judge(self Member, s sighting) (isDecisive bool, _ error) {
 	if s.has(func(t Tags) bool { return t.isRelated(self) }) {
 		return false, nil
 	}
-	if self.homeID() == "" && s.has(func(t Tags) bool { return t.BrokerGroup == self.Home() }) {
-		// This further broker group has no cluster yet. The home group would refuse a broker name that is taken, but
-		// only after the join, which shows that cluster the empty nodes of this copy.
-		return true, m.refuseTakenName(self, s)
+	foreign := m.refuseForeign(s)
+	if self.needsHomeGroup() && s.has(func(t Tags) bool { return t.couldAdmit(self) }) {
+		return true, cmp.Or(m.askHomeGroup(self, s), foreign)
 	}
-	if err := m.refuseForeign(s); err != nil {
-		return false, err
-	}
-	return len(s.nodes) > 0 && !s.has(m.cfg.Copy.HasMember), nil
-}
-
-// refuseTakenName refuses a list in which an admitted broker group has the name of self's unrelated broker group.
-func (m *Membership) refuseTakenName(self Member, s sighting) error {
-	for _, n := range s.nodes {
-		if n.isNamesake(self) && n.BrokerGroup == self.BrokerGroup {
-			err := fmt.Errorf("%w: the cluster has a broker group %s already, with node %s at %s. For a drill, name "+
-				"only nodes of the drill in --join. To replace that broker group, restore its backup with --replace",
-				ErrBrokerNameTaken, n.BrokerGroup, n.NodeID, n.GossipAddr)
-			m.table.refuse(refusal{n.Member, err})
-			m.rememberNamesake(n.Member)
-			return err
-		}
-	}
-	return nil
+	return len(s.nodes) > 0 && !s.has(m.cfg.Copy.HasMember), foreign
 }
 
 // refuseForeign refuses the nodes of a list that cannot be members, and returns the first reason.

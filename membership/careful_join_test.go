@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"errors"
 	"io"
 	"slices"
@@ -15,6 +16,9 @@ type restoredCopy []string
 
 func (restoredCopy) IsCopy() bool               { return true }
 func (c restoredCopy) HasMember(node Tags) bool { return slices.Contains(c, node.NodeID) }
+
+// ListedID responds for a cluster without further broker groups.
+func (restoredCopy) ListedID(context.Context, Tags, string) (string, error) { return "", nil }
 
 func asCopy(members ...string) func(*Config) {
 	return func(c *Config) { c.Copy = restoredCopy(members) }
@@ -146,8 +150,8 @@ func TestEmptyNodeJoinsTheOnlyClusterWithItsName(t *testing.T) {
 func TestRestoredFurtherGroupJoinsNeitherOfTwoClusters(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
-		production, _ := open(t, generation("n1", "live"))
-		drill, _ := open(t, generation("n2", "copy"), asCopy())
+		production, _ := open(t, homeLeader("n1", "live"))
+		drill, _ := open(t, homeLeader("n2", "copy"), asCopy())
 		further, _ := open(t, furtherGroup("n3"), asCopy())
 		further.KeepJoining([]string{addr(production), addr(drill)})
 		time.Sleep(time.Minute)
@@ -217,12 +221,12 @@ func TestRestoredFurtherGroupStaysOutOfAClusterWithItsBrokerName(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		live, wiped, added := furtherGroup("n4"), furtherGroup("n6"), furtherGroup("n8")
 		live.ClusterID, live.HomeID, wiped.ClusterID, added.ClusterID = "original", "live", "", ""
-		home, _ := open(t, generation("n1", "live"))
+		home, _ := open(t, homeLeader("n1", "live"))
 		original, _ := open(t, live)
 		original.KeepJoining([]string{addr(home)})
 		wantView(t, home, "n1=alive n4=alive")
 		emptyOfProduction, _ := open(t, wiped)
-		restored, _ := open(t, furtherGroup("n9"), asCopy())
+		restored, _ := open(t, furtherGroup("n9"), asCopyThatHears("original", nil))
 		emptyOfDrill, _ := open(t, added)
 		emptyOfDrill.KeepJoining([]string{addr(restored)})
 		wantView(t, restored, "n8=alive n9=alive")

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -123,6 +125,36 @@ func (e *Exchange) Apply(ctx context.Context, s command.Settings, nodes []string
 	defer cancel()
 	err = ask(ctx, e, e.cfg.Home, remoting.RequestJoinCluster, application{s, nodes, e.cfg.HasBucket}, &terms)
 	return terms, err
+}
+
+// ListedID asks the leader of a home group, at its client address, for the id under which the cluster lists a broker
+// group. The id is empty if the cluster has no broker group with that name, or has retired it. homeID is the id that
+// the leader must have. The question changes nothing in that cluster, and needs no membership in it.
+func ListedID(ctx context.Context, addr, home, homeID, brokerGroup string) (string, error) {
+	ctx, cancel := client.WithPatience(ctx, answerTime)
+	defer cancel()
+	c, err := client.Dial(ctx, addr)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	var d differences
+	op := &api.Operation[poll, differences]{Code: remoting.RequestListing}
+	err = client.Call(ctx, c.Invoke, op, poll{Of: home, Sums: make([]byte, sumsLength)}, &d)
+	switch refused, isRefusal := errors.AsType[*client.Refusal](err); {
+	case isRefusal && refused.Code == remoting.ResponseRequestCodeNotSupported:
+		return "", nil // That release has no further broker groups.
+	case err != nil:
+		return "", fmt.Errorf("ask %s: %w", addr, err)
+	case d.Head == nil || !clusterid.Related(d.ID, homeID):
+		return "", fmt.Errorf("the client address %s leads to another cluster", addr)
+	}
+	for _, g := range d.Head.BrokerGroups {
+		if g.Name == brokerGroup && g.State != command.BrokerGroupRetired {
+			return g.ID, nil
+		}
+	}
+	return "", nil
 }
 
 // maxChanges bounds the changes in one Raft entry of Join.

@@ -1,6 +1,7 @@
 package processtest
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -208,6 +209,35 @@ func TestDrillWithTheJoinListOfProduction(t *testing.T) {
 	}
 	expectMembers(drill, "n1 r2")
 	expectMembers(production, "n1 n2")
+}
+
+// The original is down, and the home group has restarted since, so no member list of production has the original.
+func TestDrillOfAFurtherBrokerGroupWhoseOriginalIsDown(t *testing.T) {
+	t.Parallel()
+	home, original, drill, empty := newLoneNode(t), newLoneNode(t), newLoneNode(t), newLoneNode(t)
+	place := t.TempDir()
+	ofGroup := func(flags ...string) []string { return append(flags, "--broker-name=b", "--home-group=raftmq-a") }
+	home.start("--node-id=h1")
+	original.start(ofGroup("--join", gossip(home))...)
+	home.run("", "cluster backup "+place)
+	original.kill()
+	home.kill()
+
+	empty.launch(ofGroup("--node-id=r2", "--bootstrap-expect=0", "--join", gossip(drill))...)
+	drill.restore(filepath.Join(place, "groups", "b"), ofGroup()...)
+	drill.launch(ofGroup("--bootstrap-expect=0", "--join", gossip(home))...)
+	testkit.Eventually(t, "the restored node has met its empty node", func() bool {
+		status := nodeStatusOf(drill.address)
+		return status != nil && len(status.Peers) == 2
+	})
+	home.start("--node-id=h1")
+	expectRefusedStart(t, drill.server, "has a broker group b already")
+	if log := home.server.stderr.String(); strings.Contains(log, "node=r2") || strings.Contains(log, "node=n1") {
+		t.Errorf("production has met the drill:\n%s", log)
+	}
+
+	original.start(ofGroup("--join", gossip(home))...)
+	original.run("kept\n", "produce --topic t")
 }
 
 // The other cluster has the higher term, so its node would count as the leader.

@@ -161,11 +161,8 @@ func (r *Replica) joinHome(apply func([]byte) error) (err error) {
 		if err = r.joinOnce(commit); err == nil {
 			r.logger.Info("this broker group has joined its cluster", "home-group", r.cfg.Home())
 			return true
-		} else if _, refused := errors.AsType[directory.Refusal](err); refused {
-			r.fail(fmt.Errorf("this broker group cannot join its cluster: %w", err))
-			return true
-		} else if taken := r.checkNameIsFree(); taken != nil {
-			r.fail(fmt.Errorf("this broker group cannot join its cluster: %w", taken))
+		} else if refusal := r.finalRefusal(err); refusal != nil {
+			r.fail(fmt.Errorf("this broker group cannot join its cluster: %w", refusal))
 			return true
 		} else if err.Error() != logged {
 			logged = err.Error()
@@ -177,9 +174,13 @@ func (r *Replica) joinHome(apply func([]byte) error) (err error) {
 	return err
 }
 
-// checkNameIsFree returns an error if gossip has kept this node out of a cluster that has its broker name, so that no
-// home group will respond. A home group that has contacted this node decides by itself.
-func (r *Replica) checkNameIsFree() error {
+// finalRefusal returns why a failed attempt to join must not be repeated, or nil. Either the home group has refused, or
+// gossip has kept this node out of a cluster that has its broker name, so that no home group will respond. A home group
+// that has contacted this node decides by itself.
+func (r *Replica) finalRefusal(failure error) error {
+	if _, refused := errors.AsType[directory.Refusal](failure); refused {
+		return failure
+	}
 	isOfHome := func(m membership.Member) bool { return m.BrokerGroup == r.cfg.Home() }
 	if slices.ContainsFunc(r.members.Members(), isOfHome) {
 		return nil

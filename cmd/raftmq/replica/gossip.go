@@ -13,6 +13,8 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
+	"raftmq/transport/directory"
+	"raftmq/transport/keys"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -33,7 +35,7 @@ func OpenGossip(
 		AdvertiseAddr: cfg.GossipAdvertise,
 		Logger:        logger,
 		Now:           cfg.Now,
-		Copy:          origin{tables: tables, hadData: hasData},
+		Copy:          origin{tables: tables, hadData: hasData, keys: cfg.Keys},
 		Tags: membership.Tags{
 			NodeID:          cfg.NodeID,
 			ClusterName:     cfg.ClusterName,
@@ -66,6 +68,7 @@ func OpenGossip(
 type origin struct {
 	tables  *metadata.Tables // nil while the data is damaged
 	hadData bool             // at the start
+	keys    *keys.Keyring
 }
 
 // IsCopy implements membership.Copy.
@@ -82,6 +85,11 @@ func (o origin) HasMember(node membership.Tags) bool {
 	return o.tables != nil && slices.ContainsFunc(o.tables.Nodes(), func(member metadata.Node) bool {
 		return member.ID == node.NodeID && member.RaftAddr == node.RaftAddr
 	})
+}
+
+// ListedID implements membership.Copy.
+func (o origin) ListedID(ctx context.Context, leader membership.Tags, brokerGroup string) (string, error) {
+	return directory.ListedID(o.keys.With(ctx), leader.ClientAddr, leader.BrokerGroup, leader.ClusterID, brokerGroup)
 }
 
 // announce changes what gossip says about this node, unless the replica is stopping.

@@ -1,0 +1,74 @@
+package membership
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"raftmq/fsm/clusterid"
+)
+
+// A further broker group that was restored without replacing its original passes the checks of every cluster until it
+// has a home group. The home group refuses a broker name that is taken. That refusal would come too late after a join,
+// because the join shows the copy's empty nodes to the original (Copy-Harms-Nothing). A member list cannot rule out an
+// original either, because it has only the living nodes that its node has met. So the copy asks before it joins.
+
+// ErrBrokerNameTaken: this node belongs to a restored further broker group, and does not join a cluster that has
+// another broker group with its name. Refused lists it.
+var ErrBrokerNameTaken = errors.New("membership: the broker name is taken")
+
+// ErrHomeGroupUnheard: this node belongs to a restored further broker group, and does not join a cluster before the
+// home group has said that its broker name is free. Refused lists it.
+var ErrHomeGroupUnheard = errors.New("membership: the home group has not responded")
+
+// needsHomeGroup reports whether the node has the data of a further broker group that belongs to no cluster yet.
+func (t Tags) needsHomeGroup() bool { return t.ClusterID != "" && t.homeID() == "" }
+
+// couldAdmit reports whether the node is part of a cluster, or of a new home group, that self could join.
+func (t Tags) couldAdmit(self Member) bool {
+	return t.isNamesake(self) || t.ClusterName == self.ClusterName && t.BrokerGroup == self.Home() && t.HomeGroup == ""
+}
+
+// askHomeGroup refuses a list unless its cluster is known to have no other broker group with the name of self's broker
+// group. The list must have a node that could admit self.
+func (m *Membership) askHomeGroup(self Member, s sighting) error {
+	nodes := slices.DeleteFunc(slices.Clone(s.nodes), func(n sightedNode) bool { return !n.couldAdmit(self) })
+	// The home group's latest leader comes first.
+	slices.SortFunc(nodes, func(a, b sightedNode) int {
+		return cmp.Or(cmp.Compare(b.homeTerm(), a.homeTerm()), cmp.Compare(a.NodeID, b.NodeID))
+	})
+	node := nodes[0].Member
+	var err error
+	switch id, unheard := m.listedID(node, self.BrokerGroup); {
+	case unheard != nil:
+		err = fmt.Errorf("%w: %w. This restored node joins the cluster of node %s at %s only when the leader of home "+
+			"group %s has confirmed that the broker name %s is free", ErrHomeGroupUnheard, unheard, node.NodeID,
+			node.GossipAddr, self.Home(), self.BrokerGroup)
+	case id != "" && !clusterid.Related(id, self.ClusterID):
+		err = fmt.Errorf("%w: the cluster of node %s at %s has a broker group %s already. For a drill, name only "+
+			"nodes of the drill in --join. To replace that broker group, restore its backup with --replace",
+			ErrBrokerNameTaken, node.NodeID, node.GossipAddr, self.BrokerGroup)
+		m.rememberNamesake(node)
+	default:
+		return nil
+	}
+	m.table.refuse(refusal{node, err})
+	return err
+}
+
+// listedID is Copy.ListedID for a node that may not lead the home group.
+func (m *Membership) listedID(node Member, brokerGroup string) (string, error) {
+	if node.homeTerm() == 0 {
+		return "", errors.New("the member list has no leader of the home group")
+	}
+	return m.cfg.Copy.ListedID(m.ctx, node.Tags, brokerGroup)
+}
+
+// homeTerm returns the term in which the node leads a home group, or 0.
+func (t Tags) homeTerm() uint64 {
+	if t.HomeGroup != "" {
+		return 0
+	}
+	return t.LeaderTerm
+}

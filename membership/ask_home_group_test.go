@@ -1,0 +1,89 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"raftmq/scripts/testkit"
+)
+
+// hearingCopy gets the same response from every leader of a home group.
+type hearingCopy struct {
+	restoredCopy
+	listedID string
+	err      error
+}
+
+func (c hearingCopy) ListedID(context.Context, Tags, string) (string, error) {
+	return c.listedID, c.err
+}
+
+func asCopyThatHears(listedID string, err error) func(*Config) {
+	return func(c *Config) { c.Copy = hearingCopy{listedID: listedID, err: err} }
+}
+
+func homeLeader(id, clusterID string) Tags {
+	t := generation(id, clusterID)
+	t.LeaderTerm = 2
+	return t
+}
+
+// The list has one node, and no node of the original broker group.
+func TestRestoredFurtherGroupAsksTheHomeGroupBeforeItJoins(t *testing.T) {
+	t.Parallel()
+	thirdGroup := furtherGroup("n1")
+	thirdGroup.BrokerGroup, thirdGroup.ClusterID, thirdGroup.HomeID, thirdGroup.LeaderTerm = "c", "third", "live", 3
+	restoredThirdGroup := thirdGroup
+	restoredThirdGroup.HomeID = ""
+	for name, c := range map[string]struct {
+		reached  Tags
+		listedID string
+		err      error
+		want     error
+	}{
+		"the name is free":                {reached: homeLeader("n1", "live")},
+		"the copy itself is listed":       {reached: homeLeader("n1", "live"), listedID: "further"},
+		"another restored broker group":   {reached: restoredThirdGroup, listedID: "original"},
+		"the name is taken":               {homeLeader("n1", "live"), "original", nil, ErrBrokerNameTaken},
+		"the leader does not respond":     {homeLeader("n1", "live"), "", errors.New("timeout"), ErrHomeGroupUnheard},
+		"a follower knows no leader":      {reached: generation("n1", "live"), want: ErrHomeGroupUnheard},
+		"an empty node of the home group": {reached: tags("n1"), want: ErrHomeGroupUnheard},
+		"only a third broker group lives": {reached: thirdGroup, want: ErrHomeGroupUnheard},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testkit.Bubble(t, func(t *testing.T) {
+				reached, _ := open(t, c.reached)
+				restored, _ := open(t, furtherGroup("n9"), asCopyThatHears(c.listedID, c.err))
+				restored.KeepJoining([]string{addr(reached)})
+				time.Sleep(time.Minute)
+				if c.want == nil {
+					wantView(t, reached, "n1=alive n9=alive")
+				} else if view(reached) != "n1=alive" || !refusedFor(restored, c.want) {
+					t.Errorf("the reached node sees %s, and the refusals are %+v", view(reached), restored.Refused())
+				}
+			})
+		})
+	}
+}
+
+func TestRestoredFurtherGroupJoinsWhenTheHomeGroupHasALeader(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		home, _ := open(t, generation("n1", "copy"), asCopy())
+		restored, _ := open(t, furtherGroup("n9"), asCopy())
+		restored.KeepJoining([]string{addr(home)})
+		testkit.Eventually(t, "the restored node waits", func() bool {
+			return refusedFor(restored, ErrHomeGroupUnheard)
+		})
+		if err := home.UpdateTags(func(t *Tags) { t.LeaderTerm = 2 }); err != nil {
+			t.Fatal(err)
+		}
+		wantView(t, home, "n1=alive n9=alive")
+		if refused := restored.Refused(); len(refused) > 0 {
+			t.Errorf("the refusals are still %+v", refused)
+		}
+	})
+}
