@@ -43,7 +43,7 @@ type History struct {
 
 	mu     sync.Mutex // guards what follows
 	kept   kept
-	newest *sample   // that this node has made as the leader
+	newest *sample   // that this node has made since it became the leader
 	parts  []*sample // that other nodes have sent since
 }
 
@@ -80,6 +80,9 @@ func (h *History) Run(ctx context.Context) {
 		h.mu.Lock()
 		h.kept.noteLeader(now, state.LeaderID, state.Term)
 		have := h.kept.slot
+		if !state.Ready {
+			h.newest = nil // In a later term, followers would take so old a sample for a clock that was set back.
+		}
 		h.mu.Unlock()
 		switch {
 		case state.Ready && own != nil && slotOf(now.Add(-partsTime)) > own.Slot:
