@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -13,22 +14,47 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// total waits until the points of a rate add up to about a number of messages. Steps are not all of exactly the same
-// length, least of all on a busy machine.
+// checkTotal returns an error unless the points of a rate add up to about a number of messages. Steps are not all of
+// exactly the same length, least of all on a busy machine.
+func checkTotal(h *api.History, series string, want float32) error {
+	sum := float32(0)
+	for _, point := range h.Series[series] {
+		if api.Known(point) {
+			sum += point * float32(h.Step) / 1000
+		}
+	}
+	if sum < want/4 || sum > want*1.2 {
+		return fmt.Errorf("the series %s adds up to %v, want %v", series, sum, want)
+	}
+	return nil
+}
+
+// total waits until checkTotal accepts what the console shows.
 func (s *site) total(query, series string, want float32) {
 	s.t.Helper()
 	eventually(s.t, func() error {
 		var h api.History
 		_, answer := s.call("/v1/history?"+query, "")
-		err := json.Unmarshal([]byte(answer), &h)
-		sum := float32(0)
-		for _, point := range slices.DeleteFunc(h.Series[series], func(p float32) bool { return !api.Known(p) }) {
-			sum += point * float32(h.Step) / 1000
-		}
-		if err != nil || sum < want/4 || sum > want*1.2 {
-			return fmt.Errorf("%s of %q adds up to %v, want %v (%v)", series, query, sum, want, err)
+		if err := cmp.Or(json.Unmarshal([]byte(answer), &h), checkTotal(&h, series, want)); err != nil {
+			return fmt.Errorf("%q: %w\n%s", query, err, answer)
 		}
 		return nil
+	})
+}
+
+// awaitCopy waits until a follower has fetched the samples with the messages of a topic. The console merges the
+// histories of all nodes, so it shows a sample up to a second before any follower has it.
+func awaitCopy(t *testing.T, follower *cluster.Node, topic string, messages float32) {
+	t.Helper()
+	c, err := client.Dial(t.Context(), follower.Addrs.Client)
+	must(t, err)
+	defer c.Close()
+	eventually(t, func() error {
+		var h api.History
+		if err := client.Call(t.Context(), c.Invoke, api.GetHistory, api.HistoryRequest{Topic: topic}, &h); err != nil {
+			return err
+		}
+		return checkTotal(&h, "in", messages)
 	})
 }
 
@@ -72,6 +98,7 @@ func TestGraphs(t *testing.T) {
 	b.visit("topics/orders", "Lag in messages lag 137")
 	b.painted("Messages per second", "line1")
 
+	awaitCopy(t, second, "orders", 257)
 	must(t, first.Kill())
 	next := s.leader()
 	b.visit("groups/billing", "Leader changes:", " "+next.ID)
