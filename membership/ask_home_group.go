@@ -18,9 +18,9 @@ import (
 // another broker group with its name. Refused lists it.
 var ErrBrokerNameTaken = errors.New("membership: the broker name is taken")
 
-// ErrHomeGroupUnheard: this node belongs to a restored further broker group, and does not join a cluster before the
+// ErrNameUnconfirmed: this node belongs to a restored further broker group, and does not join a cluster before the
 // home group has said that its broker name is free. Refused lists it.
-var ErrHomeGroupUnheard = errors.New("membership: the home group has not responded")
+var ErrNameUnconfirmed = errors.New("membership: the home group has not confirmed the broker name")
 
 // needsHomeGroup reports whether the node has the data of a further broker group that belongs to no cluster yet.
 func (t Tags) needsHomeGroup() bool { return t.ClusterID != "" && t.homeID() == "" }
@@ -28,6 +28,11 @@ func (t Tags) needsHomeGroup() bool { return t.ClusterID != "" && t.homeID() == 
 // couldAdmit reports whether the node is part of a cluster, or of a new home group, that self could join.
 func (t Tags) couldAdmit(self Member) bool {
 	return t.isNamesake(self) || t.ClusterName == self.ClusterName && t.BrokerGroup == self.Home() && t.HomeGroup == ""
+}
+
+// couldAdmit reports whether any node of the list could admit self.
+func (s sighting) couldAdmit(self Member) bool {
+	return s.has(func(t Tags) bool { return t.couldAdmit(self) })
 }
 
 // askHomeGroup refuses a list unless its cluster is known to have no other broker group with the name of self's broker
@@ -42,19 +47,41 @@ func (m *Membership) askHomeGroup(self Member, s sighting) error {
 	var err error
 	switch id, unheard := m.listedID(node, self.BrokerGroup); {
 	case unheard != nil:
-		err = fmt.Errorf("%w: %w. This restored node joins the cluster of node %s at %s only when the leader of home "+
-			"group %s has confirmed that the broker name %s is free", ErrHomeGroupUnheard, unheard, node.NodeID,
-			node.GossipAddr, self.Home(), self.BrokerGroup)
+		err = fmt.Errorf("%w: %w. This restored node joins node %s at %s only when the leader of home group %s has "+
+			"confirmed that the broker name %s is free", ErrNameUnconfirmed, unheard, node.NodeID, node.GossipAddr,
+			self.Home(), self.BrokerGroup)
 	case id != "" && !clusterid.Related(id, self.ClusterID):
-		err = fmt.Errorf("%w: the cluster of node %s at %s has a broker group %s already. For a drill, name only "+
-			"nodes of the drill in --join. To replace that broker group, restore its backup with --replace",
-			ErrBrokerNameTaken, node.NodeID, node.GossipAddr, self.BrokerGroup)
+		err = fmt.Errorf("%w: the cluster of node %s at %s has a broker group %s already, or has retired that name. "+
+			"For a drill, name only nodes of the drill in --join. To replace a broker group that is not retired, "+
+			"restore its backup with --replace", ErrBrokerNameTaken, node.NodeID, node.GossipAddr, self.BrokerGroup)
 		m.rememberNamesake(node)
 	default:
 		return nil
 	}
 	m.table.refuse(refusal{node, err})
 	return err
+}
+
+// checkNameIsConfirmed returns an error if self must not join lists that show no cluster, because an address leads or
+// has led to a cluster that has not confirmed self's broker name. The empty nodes in such lists can be that cluster's,
+// and would connect it to this copy. A list of a cluster is among the decisive lists only after its confirmation.
+func (m *Membership) checkNameIsConfirmed(self Member, decisive, all []sighting) error {
+	if !self.needsHomeGroup() || slices.ContainsFunc(decisive, func(s sighting) bool { return s.couldAdmit(self) }) {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range all {
+		if i := slices.IndexFunc(s.nodes, func(n sightedNode) bool { return n.isNamesake(self) }); i >= 0 {
+			m.mu.unconfirmedBy = s.nodes[i].Member
+		}
+	}
+	if node := m.mu.unconfirmedBy; node.NodeID != "" {
+		return fmt.Errorf("%w: the join list has led to the cluster of node %s at %s. This restored node contacts no "+
+			"unknown node until the leader of home group %s has confirmed that the broker name %s is free",
+			ErrNameUnconfirmed, node.NodeID, node.GossipAddr, self.Home(), self.BrokerGroup)
+	}
+	return nil
 }
 
 // listedID is Copy.ListedID for a node that may not lead the home group.

@@ -47,10 +47,10 @@ func TestRestoredFurtherGroupAsksTheHomeGroupBeforeItJoins(t *testing.T) {
 		"the copy itself is listed":       {reached: homeLeader("n1", "live"), listedID: "further"},
 		"another restored broker group":   {reached: restoredThirdGroup, listedID: "original"},
 		"the name is taken":               {homeLeader("n1", "live"), "original", nil, ErrBrokerNameTaken},
-		"the leader does not respond":     {homeLeader("n1", "live"), "", errors.New("timeout"), ErrHomeGroupUnheard},
-		"a follower knows no leader":      {reached: generation("n1", "live"), want: ErrHomeGroupUnheard},
-		"an empty node of the home group": {reached: tags("n1"), want: ErrHomeGroupUnheard},
-		"only a third broker group lives": {reached: thirdGroup, want: ErrHomeGroupUnheard},
+		"the leader does not respond":     {homeLeader("n1", "live"), "", errors.New("timeout"), ErrNameUnconfirmed},
+		"a follower knows no leader":      {reached: generation("n1", "live"), want: ErrNameUnconfirmed},
+		"an empty node of the home group": {reached: tags("n1"), want: ErrNameUnconfirmed},
+		"only a third broker group lives": {reached: thirdGroup, want: ErrNameUnconfirmed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -76,7 +76,7 @@ func TestRestoredFurtherGroupJoinsWhenTheHomeGroupHasALeader(t *testing.T) {
 		restored, _ := open(t, furtherGroup("n9"), asCopy())
 		restored.KeepJoining([]string{addr(home)})
 		testkit.Eventually(t, "the restored node waits", func() bool {
-			return refusedFor(restored, ErrHomeGroupUnheard)
+			return refusedFor(restored, ErrNameUnconfirmed)
 		})
 		if err := home.UpdateTags(func(t *Tags) { t.LeaderTerm = 2 }); err != nil {
 			t.Fatal(err)
@@ -86,4 +86,46 @@ func TestRestoredFurtherGroupJoinsWhenTheHomeGroupHasALeader(t *testing.T) {
 			t.Errorf("the refusals are still %+v", refused)
 		}
 	})
+}
+
+// The list names a home group without a leader, and an empty node that has met no other node. That empty node can be
+// production's. The drill's own empty node has contacted the restored node, which is therefore not alone.
+func TestRestoredFurtherGroupContactsEmptyNodesOnlyAfterTheConfirmation(t *testing.T) {
+	t.Parallel()
+	for _, isConfirmed := range []bool{false, true} {
+		testkit.Bubble(t, func(t *testing.T) {
+			emptyNode := func(id string) *Membership {
+				tags := furtherGroup(id)
+				tags.ClusterID = ""
+				m, _ := open(t, tags)
+				return m
+			}
+			home, _ := open(t, generation("n1", "live"))
+			restored, _ := open(t, furtherGroup("n9"), asCopy())
+			named, own := emptyNode("n5"), emptyNode("n8")
+			own.KeepJoining([]string{addr(restored)})
+			wantView(t, restored, "n8=alive n9=alive")
+			restored.KeepJoining([]string{addr(named), addr(own), addr(home)})
+			expectAlone := func(when string) {
+				t.Helper()
+				time.Sleep(time.Minute)
+				if _, err := restored.Join([]string{addr(named)}); !errors.Is(err, ErrNameUnconfirmed) {
+					t.Errorf("%s, the join has returned %v", when, err)
+				}
+				if view(named) != "n5=alive" {
+					t.Fatalf("%s, the empty node sees %s", when, view(named))
+				}
+			}
+			expectAlone("while the home group has no leader")
+			if !isConfirmed {
+				home.Close()
+				expectAlone("after the home group has gone down")
+				return
+			}
+			if err := home.UpdateTags(func(t *Tags) { t.LeaderTerm = 2 }); err != nil {
+				t.Fatal(err)
+			}
+			wantView(t, named, "n1=alive n5=alive n8=alive n9=alive")
+		})
+	}
 }

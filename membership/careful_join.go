@@ -29,7 +29,7 @@ type Copy interface {
 	// HasMember reports whether the cluster has a member with a node's id and address.
 	HasMember(Tags) bool
 	// ListedID asks the leader of a home group for the id under which its cluster lists a broker group. The id is empty
-	// if the cluster has no broker group with that name.
+	// if the name is free.
 	ListedID(ctx context.Context, leader Tags, brokerGroup string) (string, error)
 }
 
@@ -57,7 +57,10 @@ func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr s
 	rest := slices.DeleteFunc(m.joinList(), func(addr string) bool { return slices.Contains(addrs, addr) })
 	if len(decisive) > 0 {
 		m.scoutAll(rest, func(s sighting) { all = append(all, s) })
-		errs = append(errs, m.joinOneCluster(decisive, all, join))
+	}
+	unconfirmed := m.checkNameIsConfirmed(self, decisive, all)
+	if len(decisive) > 0 {
+		errs = append(errs, m.joinOrRefuse(decisive, cmp.Or(m.checkOneCluster(all), unconfirmed), join))
 	}
 	if len(decisive) > 0 || len(rest) == 0 {
 		m.reconsiderSightings(all)
@@ -65,9 +68,8 @@ func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr s
 	return append(errs, unreached...)
 }
 
-// joinOneCluster joins the decisive lists, unless all lists together show two clusters.
-func (m *Membership) joinOneCluster(decisive, all []sighting, join func(addr string)) error {
-	err := m.checkOneCluster(all)
+// joinOrRefuse joins the decisive lists if err is nil. Otherwise it refuses their nodes for that reason.
+func (m *Membership) joinOrRefuse(decisive []sighting, err error, join func(addr string)) error {
 	for _, s := range decisive {
 		if err == nil {
 			join(s.addr)
@@ -110,7 +112,7 @@ func (m *Membership) judge(self Member, s sighting) (isDecisive bool, _ error) {
 		return false, nil
 	}
 	foreign := m.refuseForeign(s)
-	if self.needsHomeGroup() && s.has(func(t Tags) bool { return t.couldAdmit(self) }) {
+	if self.needsHomeGroup() && s.couldAdmit(self) {
 		return true, cmp.Or(m.askHomeGroup(self, s), foreign)
 	}
 	return len(s.nodes) > 0 && !s.has(m.cfg.Copy.HasMember), foreign

@@ -43,6 +43,9 @@ func (m *Membership) join(addrs []string) (answered int, hasReachedMember bool, 
 	if self := m.table.self(); m.isCareful(self) {
 		withheld := m.joinCarefully(self, addrs, joinOne)
 		errs = append(errs, withheld...)
+		if errors.Is(errors.Join(withheld...), ErrNameUnconfirmed) {
+			hasReachedMember = false // The withheld addresses must be tried again after the confirmation.
+		}
 	} else {
 		for _, addr := range addrs {
 			joinOne(addr)

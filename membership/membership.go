@@ -182,8 +182,10 @@ type Membership struct {
 		joinAddrs   []string
 		sightedData map[string]bool // by node id; see noteSighting
 		namesake    Member          // a node of another cluster with this cluster's name, which a copy has sighted
-		left        bool
-		closed      bool
+		// unconfirmedBy is a node of a cluster that has not confirmed the broker name of this restored node.
+		unconfirmedBy Member
+		left          bool
+		closed        bool
 	}
 	leaveOnce sync.Once
 	leaveErr  error

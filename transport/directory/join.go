@@ -128,8 +128,8 @@ func (e *Exchange) Apply(ctx context.Context, s command.Settings, nodes []string
 }
 
 // ListedID asks the leader of a home group, at its client address, for the id under which the cluster lists a broker
-// group. The id is empty if the cluster has no broker group with that name, or has retired it. homeID is the id that
-// the leader must have. The question changes nothing in that cluster, and needs no membership in it.
+// group. The id is empty if the name is free, and a retired name is never free. homeID is the id that the leader must
+// have. The question changes nothing in that cluster, and needs no membership in it.
 func ListedID(ctx context.Context, addr, home, homeID, brokerGroup string) (string, error) {
 	ctx, cancel := client.WithPatience(ctx, answerTime)
 	defer cancel()
@@ -150,7 +150,7 @@ func ListedID(ctx context.Context, addr, home, homeID, brokerGroup string) (stri
 		return "", fmt.Errorf("the client address %s leads to another cluster", addr)
 	}
 	for _, g := range d.Head.BrokerGroups {
-		if g.Name == brokerGroup && g.State != command.BrokerGroupRetired {
+		if g.Name == brokerGroup {
 			return g.ID, nil
 		}
 	}

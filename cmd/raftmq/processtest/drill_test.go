@@ -240,6 +240,27 @@ func TestDrillOfAFurtherBrokerGroupWhoseOriginalIsDown(t *testing.T) {
 	original.run("kept\n", "produce --topic t")
 }
 
+// The home group would refuse the retired name too, but only after it has met the drill.
+func TestDrillOfARetiredBrokerGroup(t *testing.T) {
+	t.Parallel()
+	home, original, drill := newLoneNode(t), newLoneNode(t), newLoneNode(t)
+	place := t.TempDir()
+	ofGroup := func(flags ...string) []string { return append(flags, "--broker-name=b", "--home-group=raftmq-a") }
+	home.start("--node-id=h1")
+	original.start(ofGroup("--join", gossip(home))...)
+	home.run("", "cluster backup "+place)
+	home.run("", "cluster retire b --yes")
+	original.kill()
+	home.kill()
+	home.start("--node-id=h1")
+
+	drill.restore(filepath.Join(place, "groups", "b"), ofGroup()...)
+	expectRefusedStart(t, drill.launch(ofGroup("--bootstrap-expect=0", "--join", gossip(home))...), "has retired")
+	if log := home.server.stderr.String(); strings.Contains(log, "node=n1") {
+		t.Errorf("production has met the drill:\n%s", log)
+	}
+}
+
 // The other cluster has the higher term, so its node would count as the leader.
 func TestToolsLeaveAnotherClusterAtTheAddressOfAMember(t *testing.T) {
 	t.Parallel()
