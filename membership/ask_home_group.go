@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"raftmq/fsm/clusterid"
@@ -62,26 +63,35 @@ func (m *Membership) askHomeGroup(self Member, s sighting) error {
 	return err
 }
 
-// checkNameIsConfirmed returns an error if self must not join lists that show no cluster, because an address leads or
-// has led to a cluster that has not confirmed self's broker name. The empty nodes in such lists can be that cluster's,
-// and would connect it to this copy. A list of a cluster is among the decisive lists only after its confirmation.
-func (m *Membership) checkNameIsConfirmed(self Member, decisive, all []sighting) error {
-	if !self.needsHomeGroup() || slices.ContainsFunc(decisive, func(s sighting) bool { return s.couldAdmit(self) }) {
-		return nil
+// rememberClusters notes the clusters that self's addresses lead to while self has no home group. Only its admission
+// will show which of them are other clusters.
+func (m *Membership) rememberClusters(self Member, all []sighting) {
+	if !self.needsHomeGroup() {
+		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, s := range all {
-		if i := slices.IndexFunc(s.nodes, func(n sightedNode) bool { return n.isNamesake(self) }); i >= 0 {
-			m.mu.unconfirmedBy = s.nodes[i].Member
+		for _, n := range s.nodes {
+			if n.isNamesake(self) {
+				m.mu.sightedClusters[n.homeID()] = n.Member
+			}
 		}
 	}
-	if node := m.mu.unconfirmedBy; node.NodeID != "" {
-		return fmt.Errorf("%w: the join list has led to the cluster of node %s at %s. This restored node contacts no "+
-			"unknown node until the leader of home group %s has confirmed that the broker name %s is free",
-			ErrNameUnconfirmed, node.NodeID, node.GossipAddr, self.Home(), self.BrokerGroup)
+}
+
+// checkAdmitted returns an error if self has no home group yet, and its addresses lead or have led to a cluster. An
+// unknown empty node can be that cluster's, and would connect it to this copy.
+func (m *Membership) checkAdmitted(self Member) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !self.needsHomeGroup() || len(m.mu.sightedClusters) == 0 {
+		return nil
 	}
-	return nil
+	node := m.mu.sightedClusters[slices.Min(slices.Collect(maps.Keys(m.mu.sightedClusters)))]
+	return fmt.Errorf("%w: the join list has led to the cluster of node %s at %s, so this restored node contacts no "+
+		"empty node until home group %s has admitted broker group %s", ErrNameUnconfirmed, node.NodeID,
+		node.GossipAddr, self.Home(), self.BrokerGroup)
 }
 
 // listedID is Copy.ListedID for a node that may not lead the home group.

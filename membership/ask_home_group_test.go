@@ -90,9 +90,9 @@ func TestRestoredFurtherGroupJoinsWhenTheHomeGroupHasALeader(t *testing.T) {
 
 // The list names a home group without a leader, and an empty node that has met no other node. That empty node can be
 // production's. The drill's own empty node has contacted the restored node, which is therefore not alone.
-func TestRestoredFurtherGroupContactsEmptyNodesOnlyAfterTheConfirmation(t *testing.T) {
+func TestRestoredFurtherGroupContactsEmptyNodesOnlyInTheClusterThatItsListLedTo(t *testing.T) {
 	t.Parallel()
-	for _, isConfirmed := range []bool{false, true} {
+	for _, admittedBy := range []string{"live", "copy"} {
 		testkit.Bubble(t, func(t *testing.T) {
 			emptyNode := func(id string) *Membership {
 				tags := furtherGroup(id)
@@ -106,26 +106,28 @@ func TestRestoredFurtherGroupContactsEmptyNodesOnlyAfterTheConfirmation(t *testi
 			own.KeepJoining([]string{addr(restored)})
 			wantView(t, restored, "n8=alive n9=alive")
 			restored.KeepJoining([]string{addr(named), addr(own), addr(home)})
-			expectAlone := func(when string) {
+			expectAlone := func(when string, reason error) {
 				t.Helper()
 				time.Sleep(time.Minute)
-				if _, err := restored.Join([]string{addr(named)}); !errors.Is(err, ErrNameUnconfirmed) {
+				if _, err := restored.Join([]string{addr(named)}); !errors.Is(err, reason) {
 					t.Errorf("%s, the join has returned %v", when, err)
 				}
 				if view(named) != "n5=alive" {
 					t.Fatalf("%s, the empty node sees %s", when, view(named))
 				}
 			}
-			expectAlone("while the home group has no leader")
-			if !isConfirmed {
-				home.Close()
-				expectAlone("after the home group has gone down")
-				return
-			}
-			if err := home.UpdateTags(func(t *Tags) { t.LeaderTerm = 2 }); err != nil {
+			expectAlone("while the home group has no leader", ErrNameUnconfirmed)
+			home.Close()
+			expectAlone("after the home group has gone down", ErrNameUnconfirmed)
+
+			if err := restored.UpdateTags(func(t *Tags) { t.HomeID = admittedBy }); err != nil {
 				t.Fatal(err)
 			}
-			wantView(t, named, "n1=alive n5=alive n8=alive n9=alive")
+			if admittedBy == "live" {
+				wantView(t, named, "n5=alive n8=alive n9=alive")
+			} else {
+				expectAlone("after another cluster has admitted the restored node", ErrTwoClusters)
+			}
 		})
 	}
 }

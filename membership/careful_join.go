@@ -58,19 +58,23 @@ func (m *Membership) joinCarefully(self Member, addrs []string, join func(addr s
 	if len(decisive) > 0 {
 		m.scoutAll(rest, func(s sighting) { all = append(all, s) })
 	}
-	unconfirmed := m.checkNameIsConfirmed(self, decisive, all)
-	if len(decisive) > 0 {
-		errs = append(errs, m.joinOrRefuse(decisive, cmp.Or(m.checkOneCluster(all), unconfirmed), join))
-	}
+	m.rememberClusters(self, all)
+	errs = append(errs, m.joinDecisive(self, decisive, all, join)...)
 	if len(decisive) > 0 || len(rest) == 0 {
 		m.reconsiderSightings(all)
 	}
 	return append(errs, unreached...)
 }
 
-// joinOrRefuse joins the decisive lists if err is nil. Otherwise it refuses their nodes for that reason.
-func (m *Membership) joinOrRefuse(decisive []sighting, err error, join func(addr string)) error {
+// joinDecisive joins the decisive lists, unless all lists together show two clusters. A list that shows no cluster can
+// also have to wait for self's admission.
+func (m *Membership) joinDecisive(self Member, decisive, all []sighting, join func(addr string)) (errs []error) {
+	twoClusters := m.checkOneCluster(all)
 	for _, s := range decisive {
+		err := twoClusters
+		if err == nil && !s.has(func(t Tags) bool { return t.isNamesake(self) }) {
+			err = m.checkAdmitted(self)
+		}
 		if err == nil {
 			join(s.addr)
 			continue
@@ -78,8 +82,11 @@ func (m *Membership) joinOrRefuse(decisive []sighting, err error, join func(addr
 		for _, n := range s.nodes {
 			m.table.refuse(refusal{n.Member, err})
 		}
+		if !slices.ContainsFunc(errs, func(known error) bool { return known.Error() == err.Error() }) {
+			errs = append(errs, err)
+		}
 	}
-	return err
+	return errs
 }
 
 // scoutAll scouts all addresses at once, because a silent address takes seconds. It calls found on the caller's
@@ -156,8 +163,13 @@ func (m *Membership) checkOneCluster(all []sighting) error {
 	}
 	m.mu.Lock()
 	note(m.mu.namesake, "had")
-	m.mu.Unlock()
 	hasMetAnotherCluster := len(examples) > 0
+	if self.homeID() != "" {
+		for _, n := range m.mu.sightedClusters {
+			note(n, "had")
+		}
+	}
+	m.mu.Unlock()
 	for _, s := range all {
 		for _, n := range s.nodes {
 			note(n.Member, "has")

@@ -44,7 +44,7 @@ func (m *Membership) join(addrs []string) (answered int, hasReachedMember bool, 
 		withheld := m.joinCarefully(self, addrs, joinOne)
 		errs = append(errs, withheld...)
 		if errors.Is(errors.Join(withheld...), ErrNameUnconfirmed) {
-			hasReachedMember = false // The withheld addresses must be tried again after the confirmation.
+			hasReachedMember = false // The withheld addresses must be tried again after the admission.
 		}
 	} else {
 		for _, addr := range addrs {

@@ -182,10 +182,10 @@ type Membership struct {
 		joinAddrs   []string
 		sightedData map[string]bool // by node id; see noteSighting
 		namesake    Member          // a node of another cluster with this cluster's name, which a copy has sighted
-		// unconfirmedBy is a node of a cluster that has not confirmed the broker name of this restored node.
-		unconfirmedBy Member
-		left          bool
-		closed        bool
+		// sightedClusters has a node of each cluster, by the cluster's id; see rememberClusters.
+		sightedClusters map[string]Member
+		left            bool
+		closed          bool
 	}
 	leaveOnce sync.Once
 	leaveErr  error
@@ -225,6 +225,7 @@ func Open(cfg Config) (*Membership, error) {
 		wakeJoin:   make(chan struct{}, 1),
 	}
 	m.mu.sightedData = map[string]bool{}
+	m.mu.sightedClusters = map[string]Member{}
 	m.table = newTable(cfg, logger, func() { signal(m.wakeJoin) })
 
 	ml := listConfig(cfg, logger)

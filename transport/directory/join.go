@@ -143,7 +143,7 @@ func ListedID(ctx context.Context, addr, home, homeID, brokerGroup string) (stri
 	err = client.Call(ctx, c.Invoke, op, poll{Of: home, Sums: make([]byte, sumsLength)}, &d)
 	switch refused, isRefusal := errors.AsType[*client.Refusal](err); {
 	case isRefusal && refused.Code == remoting.ResponseRequestCodeNotSupported:
-		return "", nil // That release has no further broker groups.
+		return "", errLevel(home)
 	case err != nil:
 		return "", fmt.Errorf("ask %s: %w", addr, err)
 	case d.Head == nil || !clusterid.Related(d.ID, homeID):
