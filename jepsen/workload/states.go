@@ -42,13 +42,24 @@ type States struct {
 	*Queue
 	picky, late, behind, fresh popper
 
+	consumedMu sync.Mutex
+	consumed   map[[2]string]bool // by group and value
+
 	stopWatching func()          // ends watchGivenUp, and waits for that
 	givenUp      map[string]bool // the recorded values; it belongs to watchGivenUp while that runs
 }
 
 func newStates(w *Queue) *States {
-	s := &States{Queue: w, stopWatching: func() {}, givenUp: map[string]bool{}}
-	group := func(name string) popper { return w.books.popping(w.cfg.Topic+"-"+name, false) }
+	s := &States{Queue: w, stopWatching: func() {}, givenUp: map[string]bool{}, consumed: map[[2]string]bool{}}
+	group := func(name string) popper {
+		p := w.books.popping(w.cfg.Topic+"-"+name, false)
+		p.acked = func(value string) {
+			s.consumedMu.Lock()
+			defer s.consumedMu.Unlock()
+			s.consumed[[2]string{name, value}] = true
+		}
+		return p
+	}
 	s.picky, s.late, s.behind, s.fresh = group("picky"), group("late"), group("behind"), group("new")
 	s.picky.header.ExpressionType, s.picky.header.Expression = "TAG", wantedTag
 	s.picky.failEvery, s.picky.hopeless = popFailEvery, func(value string) bool {
@@ -65,6 +76,15 @@ func (s *States) Info() history.RunInfo {
 	info := s.Queue.Info()
 	info.Tries = deadAfter
 	return info
+}
+
+// Progress counts a message once for each group that has consumed it, because the groups want different messages. A
+// redelivery is no progress.
+func (s *States) Progress() (acked, delivered int) {
+	acked, _ = s.Queue.Progress()
+	s.consumedMu.Lock()
+	defer s.consumedMu.Unlock()
+	return acked, len(s.consumed)
 }
 
 // SetUp creates the topic and the groups that are there from the start.
