@@ -149,9 +149,11 @@ func newSlowLink(t *testing.T, to string) *slowLink {
 		t.Fatal(err)
 	}
 	s := &slowLink{listener: l, to: to, conns: map[net.Conn]struct{}{}}
-	s.wg.Go(s.accept)
+	var accepting sync.WaitGroup
+	accepting.Go(s.accept)
 	t.Cleanup(func() {
 		_ = l.Close()
+		accepting.Wait() // A connection that was accepted a moment ago must be cut too.
 		s.cut()
 		s.wg.Wait()
 	})
