@@ -110,7 +110,7 @@ func (s *scriptCluster) command(args ...string) *exec.Cmd {
 func (s *scriptCluster) restored(backup string, members int, flags []string) *scriptCluster {
 	s.t.Helper()
 	r := &scriptCluster{t: s.t, dir: filepath.Join(s.t.TempDir(), "restored"), bin: s.bin, port: s.port}
-	s.t.Cleanup(func() { _, _ = r.try("scripts/cluster", "-d", r.dir, "down") })
+	r.stopAfterTest()
 	var list, nodes []string
 	for n := 1; n <= members; n++ {
 		list = append(list, fmt.Sprintf("n%d=127.0.0.1:%d", n, r.port+10*(n-1)+1))

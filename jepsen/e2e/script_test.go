@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/cluster"
+	"raftmq/scripts/testkit"
 )
 
 // scriptCluster is a cluster that is run by scripts/cluster, as an operator tries one out.
@@ -46,7 +47,6 @@ func newScript(t *testing.T, bin string) *scriptCluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_, _ = s.try("scripts/cluster", "-d", s.dir, "down")
 		if t.Failed() {
 			for n := 1; n <= 3; n++ {
 				b, _ := os.ReadFile(filepath.Join(s.dir, "n"+strconv.Itoa(n), "log"))
@@ -54,7 +54,14 @@ func newScript(t *testing.T, bin string) *scriptCluster {
 			}
 		}
 	})
+	s.stopAfterTest()
 	return s
+}
+
+// stopAfterTest stops the nodes when the test ends, also if the test is interrupted.
+func (s *scriptCluster) stopAfterTest() {
+	s.t.Helper()
+	testkit.CleanupCommand(s.t, "bash", "../../scripts/cluster", "-d", s.dir, "down")
 }
 
 func (s *scriptCluster) up(flags ...string) {

@@ -31,7 +31,7 @@ func clusterScript(t *testing.T, dir string) func(args ...string) (stdout, stder
 		err := cmd.Run()
 		return strings.TrimSpace(out.String()), errOut.String(), err == nil
 	}
-	t.Cleanup(func() { run("down") })
+	testkit.CleanupCommand(t, "bash", "../../../scripts/cluster", "-d", dir, "down")
 	return run
 }
 
