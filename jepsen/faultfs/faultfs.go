@@ -11,7 +11,7 @@
 // What it models, and what not: any unsynced page may be old, new, or new up to a sector (Some); a
 // file's size and its pages are independent of each other; names come in the order of the calls,
 // and a call is durable with all before it or not at all. It does not model a disk that says synced
-// and has not, reordered names, or a loss of what was synced.
+// and has not, reordered names, or a loss of what was synced. Each file reports blocks for its whole size.
 //
 // It needs root and /dev/fuse (ErrUnavailable). The program that mounts a Disk must not touch files
 // below its mount point itself: it would wait for itself. Not safe against other users of the

@@ -87,6 +87,33 @@ func content(t *testing.T, path string) string {
 
 const gone = "error: no such file or directory"
 
+// A node that finds no blocks after fallocate writes its whole reserve, which can take a minute on a busy machine.
+func TestAllocatedFileHasItsBlocks(t *testing.T) {
+	const size = 1<<20 + 1
+	d := newDisk(t)
+	path := filepath.Join(d.Dir, "reserve")
+	f, err := os.Create(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if err := unix.Fallocate(int(f.Fd()), 0, 0, size); err != nil {
+		t.Fatal(err)
+	}
+	var st unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &st); err != nil || st.Blocks*512 < size {
+		t.Errorf("the open file has %d of %d bytes in blocks: %v", st.Blocks*512, size, err)
+	}
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	syncDir(t, d.Dir)
+	d.powerLoss(t, All, 1)
+	if err := unix.Stat(path, &st); err != nil || st.Blocks*512 < size {
+		t.Errorf("after a power loss, the file has %d of %d bytes in blocks: %v", st.Blocks*512, size, err)
+	}
+}
+
 // It is a file system as any other until something fails.
 func TestFiles(t *testing.T) {
 	d := newDisk(t)

@@ -60,6 +60,13 @@ func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	return 0
 }
 
+// setSize reports a file without holes, because the backing file gets no blocks from Allocate.
+func setSize(out *fuse.Attr, size int64) {
+	const blockBytes = 512 // This is the unit of st_blocks.
+	out.Size = uint64(size)
+	out.Blocks = (out.Size + blockBytes - 1) / blockBytes
+}
+
 // stat reads a file's attributes, with the size that the process sees.
 func (n *node) stat(path string, out *fuse.Attr) (fs.StableAttr, syscall.Errno) {
 	var st syscall.Stat_t
@@ -70,9 +77,11 @@ func (n *node) stat(path string, out *fuse.Attr) (fs.StableAttr, syscall.Errno) 
 	n.disk.state.Lock()
 	f := n.disk.state.files[st.Ino]
 	n.disk.state.Unlock()
+	size := st.Size
 	if f != nil {
-		out.Size = uint64(f.length())
+		size = f.length()
 	}
+	setSize(out, size)
 	// An inode number is given again after a file is gone; its birth tells the two apart.
 	gen := uint64(1)
 	var sx unix.Statx_t
@@ -110,7 +119,7 @@ func (n *node) Getattr(_ context.Context, fh fs.FileHandle, out *fuse.AttrOut) s
 			return fs.ToErrno(err)
 		}
 		out.FromStat(&st)
-		out.Size = uint64(h.file.length())
+		setSize(&out.Attr, h.file.length())
 		return 0
 	}
 	_, errno := n.stat(n.path(), &out.Attr)
