@@ -8,6 +8,7 @@ ci_minutes=18
 # both cores, have a stage of their own.
 release() {
   export TEST_LAYER=long
+  stage download_suites
   stage stutter_suites package_suites
   stage gap_suites
   stage polling_suites
@@ -24,6 +25,8 @@ release() {
 }
 
 in_layer() { TEST_LAYER=$1 "${@:2}"; }
+
+download_large_modules() { go -C scripts/peers mod download && go -C scripts/packaging mod download; }
 
 vet_large_modules() { go -C scripts/peers vet ./... && go -C scripts/packaging vet ./...; }
 
@@ -67,6 +70,11 @@ stuttering_tests() {
   go_test "${flags[@]}" ./... || status=1
   jepsen_test "${flags[@]}" -skip '^TestPatchesCompile$' ./... || status=1
   return "$status"
+}
+
+# The steps that need these modules have a low priority, at which a download can time out.
+download_suites() {
+  suite 1 downloads download_large_modules
 }
 
 stutter_suites() {
