@@ -124,7 +124,7 @@ storm_suites() {
   # Four clusters with two broker groups have 28 nodes, which starve the process that serves their faulty disks.
   suite 2 storm-2 "${storm[@]}" "$(pick 200 10000)" --two-groups --clusters 2
   # Each of the four clusters has another guest. On slow cores, they keep losing their leaders at the usual 100 ms.
-  suite 2 storm-secure "${storm[@]}" "$(pick 200 5000)" --secure --gateways --raft-timeout 300ms
+  suite 3 storm-secure "${storm[@]}" "$(pick 200 5000)" --secure --gateways --raft-timeout 300ms
   suite 1 gateway-storm "${storm[@]}" "$(pick 100 2000)" --gateways
   suite 2 gateway-failover scripts/bench gateway failover --in-short --changes 12
 }
