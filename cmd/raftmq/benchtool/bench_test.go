@@ -16,6 +16,7 @@ import (
 	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/commitlog/record"
 	"raftmq/scripts/testkit/fakecluster"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -132,7 +133,12 @@ func TestBenchFollowsTheLeader(t *testing.T) {
 	c.AddTopic("t", 2)
 	r, err := benchWhile(t, func() {
 		fakecluster.Reaches(t, &c.Nodes[0].Stored, 10)
-		c.SetLeader(1) // node 0 refuses from now on
+		// Node 0 refuses while the routes still name it. Otherwise a bench that is paused could leave the node as
+		// silent, and never read a refusal. Four sends are in flight, so the fifth send follows a refusal.
+		c.Nodes[0].Failing.Store(&client.ResponseError{
+			Code: remoting.ResponseServiceNotAvailable, Remark: "not the leader"})
+		fakecluster.Reaches(t, &c.Nodes[0].Asked, c.Nodes[0].Asked.Load()+5)
+		c.SetLeader(1)
 		fakecluster.Reaches(t, &c.Nodes[1].Stored, 10)
 		c.SetLeader(2)
 		c.Nodes[1].Server.CloseConns()
@@ -146,7 +152,7 @@ func TestBenchFollowsTheLeader(t *testing.T) {
 			t.Errorf("node %d got nothing", i)
 		}
 	}
-	if r.Produce.Reconnects < 2 { // one for each change of leader, at least
+	if r.Produce.Reconnects < 3 { // one after the refusal, and one for each change of leader
 		t.Errorf("%d reconnects", r.Produce.Reconnects)
 	}
 	if e := r.Produce.Errors; len(e) == 0 || e[len(e)-1].Code != remoting.ResponseServiceNotAvailable ||
