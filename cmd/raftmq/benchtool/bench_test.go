@@ -16,7 +16,6 @@ import (
 	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/commitlog/record"
 	"raftmq/scripts/testkit/fakecluster"
-	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -135,7 +134,7 @@ func TestBenchFollowsTheLeader(t *testing.T) {
 		fakecluster.Reaches(t, &c.Nodes[0].Stored, 10)
 		// Node 0 refuses while the routes still name it. Otherwise a bench that is paused could leave the node as
 		// silent, and never read a refusal. Four sends are in flight, so the fifth send follows a refusal.
-		c.Nodes[0].Failing.Store(&client.ResponseError{
+		c.Nodes[0].Failing.Store(&cli.AnswerError{
 			Code: remoting.ResponseServiceNotAvailable, Remark: "not the leader"})
 		fakecluster.Reaches(t, &c.Nodes[0].Asked, c.Nodes[0].Asked.Load()+5)
 		c.SetLeader(1)
