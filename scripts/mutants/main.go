@@ -18,7 +18,7 @@ import (
 
 var errUsage = errors.New("usage: mutants draw SEED COUNT FOLDER [COMMIT] | mutants try FOLDER")
 
-// messageCode are the packages that store, deliver, delete or restore messages.
+// messageCode are the packages that store, deliver, delete or restore messages, or decide which nodes hold them.
 var messageCode = []string{
 	"flush",
 	"commitlog", "commitlog/consumequeue", "commitlog/dispatch", "commitlog/keyindex", "commitlog/liteindex",
@@ -27,8 +27,9 @@ var messageCode = []string{
 	"fsm/lite/recent", "fsm/lite/subscriptions", "fsm/messaging", "fsm/metadata", "fsm/objects", "fsm/objects/bucket",
 	"fsm/pop", "fsm/pop/inflight", "fsm/queues", "fsm/raftlog", "fsm/resets", "fsm/retention", "fsm/rollback",
 	"fsm/tier", "fsm/timer", "fsm/transaction",
-	"transport/broker", "transport/failover", "transport/gateway", "transport/grpc", "transport/prefetch",
-	"transport/tiering",
+	"membership",
+	"transport/broker", "transport/directory", "transport/failover", "transport/gateway", "transport/grpc",
+	"transport/prefetch", "transport/tiering",
 }
 
 func main() {
