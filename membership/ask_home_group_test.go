@@ -131,3 +131,21 @@ func TestRestoredFurtherGroupContactsEmptyNodesOnlyInTheClusterThatItsListLedTo(
 		})
 	}
 }
+
+// The original broker group is down, so only the home group's response shows that the list is production's.
+func TestRestoredFurtherGroupRemembersThatItsBrokerNameWasTaken(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		wiped := furtherGroup("n6")
+		wiped.ClusterID = ""
+		home, _ := open(t, homeLeader("n1", "live"))
+		empty, _ := open(t, wiped)
+		restored, _ := open(t, furtherGroup("n9"), asCopyThatHears("original", nil))
+		if _, err := restored.Join([]string{addr(home)}); !errors.Is(err, ErrBrokerNameTaken) {
+			t.Fatalf("the join of the home group has returned %v", err)
+		}
+		if _, err := restored.Join([]string{addr(empty)}); !errors.Is(err, ErrTwoClusters) {
+			t.Errorf("the join of the wiped node has returned %v", err)
+		}
+	})
+}

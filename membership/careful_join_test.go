@@ -55,6 +55,8 @@ func TestWhomACopyJoins(t *testing.T) {
 	t.Parallel()
 	otherName := generation("n3", "other")
 	otherName.ClusterName = "Other"
+	admitted := furtherGroup("n2")
+	admitted.HomeID = "copy"
 	for name, tc := range map[string]struct {
 		list    []Tags
 		members []string
@@ -62,6 +64,7 @@ func TestWhomACopyJoins(t *testing.T) {
 	}{
 		"its own member":                 {list: []Tags{generation("n2", "copy"), generation("n3", "live")}},
 		"a restored further group":       {list: []Tags{furtherGroup("n2")}},
+		"its own further group":          {list: []Tags{admitted, generation("n3", "live")}},
 		"an empty node":                  {list: []Tags{tags("n2")}},
 		"the same beside another name":   {list: []Tags{tags("n2"), otherName}},
 		"its wiped member":               {list: []Tags{tags("n2"), generation("n3", "live")}, members: []string{"n2"}},
@@ -103,7 +106,8 @@ func TestCopyMeetsAnotherGenerationOfItself(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		former, _ := open(t, generation("n2", "copy"))
 		recovered, _ := open(t, generation("n1", "copy-2-aa"), asCopy())
-		recovered.KeepJoining([]string{addr(former)})
+		production, _ := open(t, generation("n3", "live"))
+		recovered.KeepJoining([]string{addr(former), addr(production)})
 		testkit.Eventually(t, "the former member finds its successor", func() bool {
 			_, met := former.Successor()
 			return met
@@ -383,4 +387,65 @@ func TestScoutReadsEachKindOfGossip(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestScoutLeavesOutThisNodeAndTheNodesThatAreGone(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		reader, other, leaving := three(t)
+		if err := leaving.Leave(time.Second); err != nil {
+			t.Fatal(err)
+		}
+		wantView(t, other, "n1=alive n2=alive n3=left")
+		var seen []string
+		err := reader.scout(addr(other), func(s sighting) {
+			for _, n := range s.nodes {
+				seen = append(seen, n.NodeID)
+			}
+		})
+		if err != nil || !slices.Equal(seen, []string{"n2"}) {
+			t.Errorf("the scout has seen %v, and has returned %v", seen, err)
+		}
+	})
+}
+
+// A host name in production's list can also stand for the drill's node.
+func TestCopyDoesNotTakeItsOwnResponseForAnUnknownNode(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		production, _ := open(t, generation("n1", "live"))
+		drill, _ := open(t, generation("n2", "copy"), asCopy())
+		drill.KeepJoining([]string{addr(production)})
+		awaitRefusal(t, drill, "n1")
+		if _, err := drill.Join([]string{alias(drill)}); err != nil {
+			t.Errorf("the join has returned %v", err)
+		}
+	})
+}
+
+// A node that has joined its cluster is idle for ten probe intervals. It must not sleep through them once it holds up
+// the bootstrap. The seed is wiped so quickly that no member fails, because a failure would end the idle time too.
+func TestIdleNodeTriesItsListAgainWhenItSightsData(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		slowly := func(c *Config) { c.ProbeInterval = time.Minute }
+		seed, _ := open(t, generation("n1", "live"), slowly)
+		down, _ := open(t, generation("n4", "live"), slowly)
+		list := []string{addr(seed), addr(down)}
+		down.Close()
+		empty, _ := open(t, tags("n2"), slowly)
+		empty.KeepJoining(list)
+		time.Sleep(time.Minute)
+		seed.Close()
+		wiped, _ := open(t, tags("n1"), slowly, func(c *Config) { c.BindAddr = list[0] })
+		wiped.KeepJoining([]string{addr(empty)})
+		testkit.Eventually(t, "n2 knows no node with data", func() bool { return !empty.knowsData() })
+
+		returned, _ := open(t, generation("n4", "live"), slowly, func(c *Config) { c.BindAddr = list[1] })
+		drill, _ := open(t, generation("n5", "copy"), slowly, asCopy())
+		if _, err := empty.Join([]string{addr(returned), addr(drill)}); !errors.Is(err, ErrTwoClusters) {
+			t.Fatalf("the join has returned %v", err)
+		}
+		wantView(t, returned, "n1=alive n2=alive n4=alive")
+	})
 }

@@ -51,13 +51,30 @@ func TestRestartedNodeJoinsAlthoughItHasHeardOfAMember(t *testing.T) {
 	}
 }
 
+// alias returns another spelling of a node's gossip address.
+func alias(m *Membership) string { return "[::ffff:" + strings.Replace(addr(m), ":", "]:", 1) }
+
+func TestJoinLeavesOutTheOwnAddressAndEndsWithClose(t *testing.T) {
+	t.Parallel()
+	testkit.Bubble(t, func(t *testing.T) {
+		a, _ := open(t, generation("n1", "live"))
+		b, _ := open(t, generation("n2", "live"))
+		if answered, err := a.Join([]string{addr(a)}); answered != 0 || err != nil {
+			t.Errorf("the join of the own address has returned %d, %v", answered, err)
+		}
+		a.Close()
+		if answered, err := a.Join([]string{addr(b)}); answered != 0 || !errors.Is(err, ErrClosed) {
+			t.Errorf("the join of a closed node has returned %d, %v", answered, err)
+		}
+	})
+}
+
 func TestOwnResponseUnderAnotherNameIsNoJoin(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
 		a, _ := open(t, generation("n1", "live"))
 		b, _ := open(t, generation("n2", "live"))
-		alias := "[::ffff:" + strings.Replace(addr(a), ":", "]:", 1)
-		for address, want := range map[string]bool{alias: false, addr(b): true} {
+		for address, want := range map[string]bool{alias(a): false, addr(b): true} {
 			answered, hasReachedMember, err := a.join([]string{address})
 			if answered != 1 || hasReachedMember != want || err != nil {
 				t.Errorf("join(%s) = %d, %t, %v; want 1, %t, nil", address, answered, hasReachedMember, err, want)
