@@ -157,6 +157,13 @@ func TestBucketCheck(t *testing.T) {
 	s := buckettest.Start(t)
 	printsJSON(t, strings.Join(s.Flags(), " "), "bucket check --bucket "+testPlace, `"ok": true`,
 		"bucket check "+t.TempDir(), `"ok": true`)
+	folder := t.TempDir()
+	for place, warns := range map[string]bool{folder: false, folder + "/unmounted/mq": true} {
+		out := mustRunRaftmq(t, "", "bucket", "check", place)
+		if strings.Contains(out, "warning: the folder "+place+" does not exist") != warns {
+			t.Errorf("the check of %s has printed %s", place, out)
+		}
+	}
 	s.Change(func(objects map[string][]byte) {
 		if len(objects) > 0 {
 			t.Error("the check has left an object")

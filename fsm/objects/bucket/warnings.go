@@ -24,7 +24,12 @@ func isArchive(storageClass string) bool {
 
 // Warnings names the settings of a bucket that harm a backup only after days: lifecycle rules, and versioning without a
 // rule that deletes old versions. It is called after backup.Probe, whose upload shows whether there are versions.
+// For a folder, it warns if the folder is missing, which can mean a typo or a missing mount.
 func Warnings(ctx context.Context, target objects.Target) (warnings []string) {
+	if folder, isFolder := target.(objects.Folder); isFolder && len(folder.MissingDirs(ctx)) > 0 {
+		return []string{fmt.Sprintf("the folder %s does not exist, so the leader would create it: check that this "+
+			"path leads to the same shared file system on all nodes", folder)}
+	}
 	s, ok := target.(*store)
 	if !ok {
 		return nil
