@@ -61,7 +61,8 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 	if err := co.awaitGathered(ctx, c.Offsets); err != nil {
 		return err
 	}
-	if err := co.s.Commit(ctx, append([]command.Change{c}, pending...)...); err != nil {
+	changes := slices.Concat([]command.Change{c}, pending, co.s.Rollback.NoteReset(c.Offsets))
+	if err := co.s.Commit(ctx, changes...); err != nil {
 		return err
 	}
 	co.s.wakeResetReads()

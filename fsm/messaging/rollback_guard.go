@@ -20,6 +20,7 @@ func (s *Service) newRollbackGuard() *rollback.Guard {
 			return span.First, span.End
 		},
 		AwaitCommits: s.awaitCommits,
+		ResetIsOpen:  s.Resets.IgnoresCommit,
 		CatchUp:      s.catchUp,
 		Commit:       s.Commit,
 		Now:          s.Now,

@@ -166,7 +166,22 @@ func (t *catalog) ReturnChanges(reader QueueReader, r Return) []command.Change {
 	return t.own.change(RemovedNamespace, reader.key(), fmt.Sprint(r.Millis, r.StaleOffset))
 }
 
-// ForgetReturns returns the changes that delete all returns.
+// resetKey has the prefix of the returns, so that every release deletes it with the mark. No host has that name.
+func resetKey(q GroupQueue) string {
+	return QueueReader{Group: q.Group, Host: "reset", Topic: q.Topic, QueueID: q.QueueID}.key()
+}
+
+// ResetSinceRollback returns the time of a queue's last reset under the mark.
+func (t *catalog) ResetSinceRollback(q GroupQueue) (millis int64, ok bool) {
+	return t.position(resetKey(q))
+}
+
+// ResetSinceRollbackAt returns the change that sets ResetSinceRollback.
+func ResetSinceRollbackAt(q GroupQueue, millis int64) command.KVPut {
+	return putPosition(resetKey(q), millis)
+}
+
+// ForgetReturns returns the changes that delete all returns, and the times of the resets.
 func (t *catalog) ForgetReturns() (changes []command.Change) {
 	for _, key := range slices.Sorted(maps.Keys(t.own.all(RemovedNamespace))) {
 		if strings.HasPrefix(key, returnPrefix) {

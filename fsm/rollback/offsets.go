@@ -107,6 +107,8 @@ type progress struct {
 	buffersUntil time.Time
 	doubted      int64  // the latest commit that may have been such an offset, or 0
 	revoked      *claim // a lookup that no longer counts for it, until its next pull
+	// followedReset is the time of the last reset after which it has pulled at a valid offset, or 0.
+	followedReset int64
 }
 
 // followsFromPulls reports whether a committed offset refers to messages that the connection has pulled from this log.
@@ -170,6 +172,9 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	case !p.valid:
 		resume, stale = g.judge(c, conn, position, highest, beyond)
 	}
+	if !stale {
+		resume, stale = g.judgeAfterReset(c, p, highest, true)
+	}
 	if stale && resume == Undecided {
 		return Undecided, true
 	}
@@ -230,6 +235,9 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 	}
 	conn := g.connectionLocked(c.Conn)
 	p := conn.progressOf(c)
+	if resume, stale = g.judgeAfterReset(c, p, offset, false); stale {
+		return resume, true
+	}
 	if p != nil && p.followsFromPulls(offset, g.cfg.Now()) && !beyond {
 		p.staleCommit = 0
 		p.doubted = 0
@@ -286,7 +294,7 @@ func (g *Guard) firstReused(topic string, queueID int32, position int64) (offset
 // Doubts reports whether an offset could be stale if the consumer named it on a new connection.
 func (g *Guard) Doubts(c Consumer, offset int64) bool {
 	_, marked := g.Position()
-	return marked && g.mayBeStale(c, offset)
+	return marked && (g.mayBeStale(c, offset) || g.recentReset(c) != 0)
 }
 
 // mayBeStale is false for an offset that a reader has reached since its return.

@@ -1,0 +1,58 @@
+package rollback
+
+import (
+	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
+)
+
+// A reset ends in a queue when one member has followed it, and a late member keeps its own position. That position is
+// stale if the member has read from another recovery of the broker group. So while the mark exists, each connection
+// must show after a reset that it does not begin above the stored offset.
+
+// NoteReset returns the changes that must be stored in one entry with the offsets of a reset, and behind them.
+func (g *Guard) NoteReset(offsets []command.ConsumerOffset) (changes []command.Change) {
+	if _, marked := g.Position(); !marked {
+		return nil
+	}
+	for _, o := range offsets {
+		q := metadata.GroupQueue{Group: o.Group, Topic: o.Topic, QueueID: o.QueueID}
+		changes = append(changes, metadata.ResetSinceRollbackAt(q, g.cfg.Now().UnixMilli()))
+	}
+	return changes
+}
+
+// recentReset returns the time of the reset of a consumer's queue within ReturnTime, or 0.
+func (g *Guard) recentReset(c Consumer) (millis int64) {
+	q := metadata.GroupQueue{Group: string(c.Group), Topic: string(c.Topic), QueueID: c.QueueID}
+	millis, ok := g.cfg.Tables.ResetSinceRollback(q)
+	if !ok || c.Broadcasting || g.cfg.Now().Sub(time.UnixMilli(millis)) >= ReturnTime {
+		return 0
+	}
+	return millis
+}
+
+// judgeAfterReset returns the stored offset for a member that may have missed a recent reset. p is nil if the
+// connection has not pulled the queue.
+func (g *Guard) judgeAfterReset(c Consumer, p *progress, offset int64, isPull bool) (resume int64, stale bool) {
+	reset := g.recentReset(c)
+	if reset == 0 || p != nil && p.followedReset == reset {
+		return 0, false
+	}
+	topic := string(c.Topic)
+	first, _ := g.cfg.Span(topic, c.QueueID)
+	stored, isStored := g.cfg.Tables.ConsumerOffset(string(c.Group), topic, c.QueueID)
+	resume = max(stored, first)
+	choosesOffsets := c.Sender.seeks() || c.Sender == Tool
+	if !isStored || offset <= resume || choosesOffsets {
+		if isPull {
+			p.followedReset = reset
+		}
+		return 0, false
+	}
+	if g.cfg.ResetIsOpen(c.Group, c.Topic, c.QueueID) { // The reset itself moves the member, and ignores its commits.
+		return 0, false
+	}
+	return resume, true
+}

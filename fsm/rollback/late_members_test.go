@@ -1,0 +1,66 @@
+package rollback
+
+import (
+	"testing"
+	"time"
+
+	"raftmq/fsm/command"
+)
+
+// resetTo stores a reset long after the consumer group has returned.
+func (w *world) resetTo(offset int64) {
+	w.expectRead(connect(""), 10, 10)
+	w.expectRead(connect("192.0.2.1"), 10, 10)
+	w.pass(ReturnTime)
+	offsets := []command.ConsumerOffset{{Group: "g", Topic: "t", Offset: offset}}
+	w.must(w.commit(w.t.Context(), command.OffsetsCommit{Offsets: offsets}))
+	w.must(w.commit(w.t.Context(), w.NoteReset(offsets)...))
+}
+
+func pushing(host string) Consumer {
+	c := connect(host)
+	c.Sender = Push
+	return c
+}
+
+func TestALateMemberIsMovedBackWithinTheReturnTimeUnderAnyLeader(t *testing.T) {
+	w := newWorld(t)
+	w.restore()
+	w.resetTo(20)
+	w.expectRead(pushing("192.0.2.1"), 40, 40)
+	w.pass(ReturnTime - time.Millisecond)
+	w.elect(false)
+	if !w.Doubts(pushing(""), 40) {
+		t.Error("a member may be sent to a follower, which would move it back")
+	}
+	w.expectRead(pushing(""), 21, 20)
+	w.expectRead(pushing(""), 20, 20)
+	w.pass(time.Millisecond)
+	w.expectRead(pushing(""), 40, 40)
+}
+
+func TestAnOpenResetDoesNotVouchForAMember(t *testing.T) {
+	w := newWorld(t)
+	w.restore()
+	w.resetTo(20)
+	member := pushing("")
+	w.resetIsOpen = true
+	w.expectRead(member, 40, 40)
+	w.resetIsOpen = false
+	w.expectRead(member, 40, 20)
+}
+
+func TestTheTimeOfAResetIsStoredOnlyUnderTheMark(t *testing.T) {
+	w := newWorld(t)
+	w.restore()
+	w.resetTo(20)
+	offsets := []command.ConsumerOffset{{Group: "g", Topic: "t"}}
+	want := command.KVPut{Namespace: "RAFTMQ_REMOVED_NODES", Key: "rollback return g t 0 reset", Value: "601000"}
+	if got := w.NoteReset(offsets); len(got) != 1 || got[0] != want {
+		t.Errorf("a reset stores %+v, want %+v", got, want)
+	}
+	w.must(w.End(t.Context()))
+	if millis := w.recentReset(pushing("")); millis != 0 || len(w.NoteReset(offsets)) > 0 {
+		t.Errorf("without the mark, the time is %d, and a reset stores %+v", millis, w.NoteReset(offsets))
+	}
+}

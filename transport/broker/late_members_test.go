@@ -1,0 +1,78 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	"raftmq/fsm/metadata"
+	"raftmq/transport/remoting"
+)
+
+// inRecoveredScene runs a test long after a recovery, when the offsets of the consumer group are trusted again.
+func inRecoveredScene(t *testing.T, test func(*testing.T, resetScene)) {
+	inResetScene(t, func(t *testing.T, s resetScene) {
+		must(s.svc.Commit(t.Context(), metadata.RollbackAt(0)))
+		commitOffsets(s.node, "g", "T", 2)
+		reader := metadata.QueueReader{Group: "g", Topic: "T"}
+		longAgo := metadata.Return{Millis: time.Now().Add(-time.Hour).UnixMilli()}
+		must(s.svc.Commit(t.Context(), s.tables.ReturnChanges(reader, longAgo)...))
+		s.c.beat("a@1", "g", "T")
+		test(t, s)
+	})
+}
+
+func (s resetScene) anotherMember(id string) resetScene {
+	member := resetScene{s.node, s.dial()}
+	member.c.beat(id, "g", "T")
+	return member
+}
+
+// followReset resets the consumer group to offset 2, and lets its first member consume up to offset 5.
+func (s resetScene) followReset() {
+	s.t.Helper()
+	s.resetTo(2)
+	s.wantNext(s.pushPull(18, 18)(), remoting.ResponsePullOffsetMoved, "2")
+	s.wantNext(s.pushPull(2, 2)(), remoting.ResponseSuccess, "20")
+	s.commit(5)
+	s.wantStored("5")
+	eventually(s.t, "the reset ends", func() bool { return len(s.tables.PendingResets()) == 0 })
+}
+
+// The late member has its offset 15 from another recovery. Its connection can be older than that offset.
+func TestAMemberThatMissesAResetAfterARecoverySkipsNothing(t *testing.T) {
+	for name, wasConnected := range map[string]bool{"a new connection": false, "an old connection": true} {
+		t.Run(name, func(t *testing.T) {
+			inRecoveredScene(t, func(t *testing.T, s resetScene) {
+				var late resetScene
+				if wasConnected {
+					late = s.anotherMember("b@1")
+					s.wantNext(late.pushPull(2, 2)(), remoting.ResponseSuccess, "20")
+				}
+				s.followReset()
+				if !wasConnected {
+					late = s.anotherMember("b@1")
+				}
+				late.commit(15)
+				s.wantStored("5")
+				s.wantNext(late.pushPull(15, 15)(), remoting.ResponsePullOffsetMoved, "5")
+				s.wantNext(late.pushPull(5, 5)(), remoting.ResponseSuccess, "20")
+				late.commit(12)
+				s.wantStored("12")
+			})
+		})
+	}
+}
+
+func TestAResetAfterARecoveryLeavesOtherConsumersAlone(t *testing.T) {
+	inRecoveredScene(t, func(t *testing.T, s resetScene) {
+		s.followReset()
+		s.wantNext(s.pushPull(15, 9)(), remoting.ResponseSuccess, "20")
+
+		seeker := resetScene{s.node, s.dial()}
+		s.wantNext(seeker.c.pull("g", "T", 0, 11, remoting.PullFlagSubscription, 0), remoting.ResponseSuccess, "20")
+		seeker.commit(12)
+		s.wantStored("12")
+		want(t, s.dial().call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 13)...), 0)
+		s.wantStored("13")
+	})
+}
