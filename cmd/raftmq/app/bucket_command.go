@@ -25,7 +25,7 @@ func newBucketCommand() *cobra.Command {
 		Long: `Lists the place, writes an object of 16 MiB, reads it whole and in part, and deletes it. It names what
 is wrong with the endpoint, the keys or their rights, and touches no backup. It needs no cluster.
 It warns of lifecycle rules that would expire or archive the backup, and of versioning that would
-keep deleted objects forever.
+keep deleted objects forever. It also warns of a folder that does not exist.
 
 The command takes the server's flags, environment and configuration file. PLACE is s3://NAME/PREFIX
 or a folder; the default is --bucket.`,
