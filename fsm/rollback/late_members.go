@@ -44,7 +44,7 @@ func (g *Guard) judgeAfterReset(c Consumer, p *progress, offset int64, isPull bo
 	first, _ := g.cfg.Span(topic, c.QueueID)
 	stored, isStored := g.cfg.Tables.ConsumerOffset(string(c.Group), topic, c.QueueID)
 	resume = max(stored, first)
-	choosesOffsets := c.Sender.seeks() || c.Sender == Tool
+	choosesOffsets := c.Sender.seeks() || c.ByOperator
 	if !isStored || offset <= resume || choosesOffsets {
 		if isPull {
 			p.followedReset = reset

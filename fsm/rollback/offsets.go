@@ -38,6 +38,8 @@ type Consumer struct {
 	QueueID      int32
 	Broadcasting bool
 	Sender       Sender
+	// ByOperator says that a Tool's commit is an operator's choice. The commits of Go's consumers look like a Tool's.
+	ByOperator bool
 	// Heartbeats knows the connection by ConnID.
 	Heartbeats Heartbeats
 	ConnID     uint64

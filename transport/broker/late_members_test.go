@@ -63,6 +63,23 @@ func TestAMemberThatMissesAResetAfterARecoverySkipsNothing(t *testing.T) {
 	}
 }
 
+// Go's consumers do not mark their commits as one-way, and can commit before their first heartbeat or pull.
+func TestALateMemberIsNotTakenForAToolAfterARecovery(t *testing.T) {
+	inRecoveredScene(t, func(t *testing.T, s resetScene) {
+		s.followReset()
+		commit := request(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 15)...)
+		commit.Language, commit.Version = remoting.LanguageGo, remoting.Version4_5_2
+		response, err := s.dial().Invoke(t.Context(), commit)
+		must(err)
+		want(t, response, remoting.ResponseSystemError)
+
+		member := s.anotherMember("b@1").c
+		response = member.call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 15)...)
+		want(t, response, remoting.ResponseSystemError)
+		s.wantStored("5")
+	})
+}
+
 func TestAResetAfterARecoveryLeavesOtherConsumersAlone(t *testing.T) {
 	inRecoveredScene(t, func(t *testing.T, s resetScene) {
 		s.followReset()

@@ -48,7 +48,6 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 		return
 	}
 	consumer := b.committer(r.Conn, cmd, h.QueueID)
-	byTool := b.isTool(consumer, cmd)
 	switch err := b.checkCommit(consumer, h.CommitOffset); {
 	case err != nil:
 		answer.ResultWithExt(r, err)
@@ -58,14 +57,14 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 		answer.EmptyExt(r, remoting.ResponseSuccess, "")
 	case r.OneWay:
 		b.svc.Offsets.Commit(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, nil)
-	case byTool && b.movesReset(consumer, h.CommitOffset):
+	case consumer.ByOperator && b.movesReset(consumer, h.CommitOffset):
 		b.moveReset(r, consumer, h.CommitOffset)
 	default:
 		done := func(err error) { answer.ResultWithExt(r, err) }
 		commit := b.svc.Offsets.Commit
 		// A tool's commit replaces a pending reset. But while members read the topic, the reset must go on ignoring
 		// their old commits, and they would overwrite the tool's offset anyway.
-		if byTool && !b.membersRead(consumer.Group, consumer.Topic) {
+		if consumer.ByOperator && !b.membersRead(consumer.Group, consumer.Topic) {
 			commit = b.svc.Offsets.Set
 		}
 		gathered := commit(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, done)

@@ -54,6 +54,7 @@ func (b *Broker) committer(conn *transport.Conn, cmd *remoting.Command, queueID 
 	if !cmd.IsOneWay() && cmd.Get(remoting.BornHostField) == nil {
 		c.Sender = rollback.Tool
 	}
+	c.ByOperator = b.isTool(c, cmd)
 	return c
 }
 
