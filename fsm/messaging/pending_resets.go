@@ -61,7 +61,7 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 	if err := co.awaitGathered(ctx, c.Offsets); err != nil {
 		return err
 	}
-	changes := slices.Concat([]command.Change{c}, pending, co.s.Rollback.NoteReset(c.Offsets))
+	changes := slices.Concat([]command.Change{c}, co.s.Rollback.NoteReset(c.Offsets), pending)
 	if err := co.s.Commit(ctx, changes...); err != nil {
 		return err
 	}

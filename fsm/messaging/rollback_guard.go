@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/rollback"
 )
 
@@ -20,12 +21,18 @@ func (s *Service) newRollbackGuard() *rollback.Guard {
 			return span.First, span.End
 		},
 		AwaitCommits: s.awaitCommits,
-		ResetIsOpen:  s.Resets.IgnoresCommit,
+		ResetMoves:   s.resetMoves,
 		CatchUp:      s.catchUp,
 		Commit:       s.Commit,
 		Now:          s.Now,
 		Logger:       s.Logger,
 	})
+}
+
+// resetMoves implements rollback.Config.ResetMoves. A reset that a member has followed can go on ignoring commits.
+func (s *Service) resetMoves(group, topic []byte, queueID int32) bool {
+	q := metadata.GroupQueue{Group: string(group), Topic: string(topic), QueueID: queueID}
+	return s.Resets.IgnoresCommit(group, topic, queueID) && !s.Resets.IsFollowed(q)
 }
 
 // catchUp implements rollback.Config.CatchUp.

@@ -33,6 +33,19 @@ func (g *Guard) recentReset(c Consumer) (millis int64) {
 	return millis
 }
 
+// PullHasWaited notes a pull that is served after a wait. If it has waited at the offset of a reset, it follows that
+// reset without passing Pull again.
+func (g *Guard) PullHasWaited(c Consumer, offset int64) {
+	if _, marked := g.Position(); !marked {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p := g.conns[c.Conn].progressOf(c); p != nil {
+		g.judgeAfterReset(c, p, offset, true) // A stale offset is refused at the next pull or commit.
+	}
+}
+
 // judgeAfterReset returns the stored offset for a member that may have missed a recent reset. p is nil if the
 // connection has not pulled the queue.
 func (g *Guard) judgeAfterReset(c Consumer, p *progress, offset int64, isPull bool) (resume int64, stale bool) {
@@ -51,7 +64,7 @@ func (g *Guard) judgeAfterReset(c Consumer, p *progress, offset int64, isPull bo
 		}
 		return 0, false
 	}
-	if g.cfg.ResetIsOpen(c.Group, c.Topic, c.QueueID) { // The reset itself moves the member, and ignores its commits.
+	if g.cfg.ResetMoves(c.Group, c.Topic, c.QueueID) {
 		return 0, false
 	}
 	return resume, true

@@ -44,9 +44,9 @@ func TestAnOpenResetDoesNotVouchForAMember(t *testing.T) {
 	w.restore()
 	w.resetTo(20)
 	member := pushing("")
-	w.resetIsOpen = true
+	w.resetMoves = true
 	w.expectRead(member, 40, 40)
-	w.resetIsOpen = false
+	w.resetMoves = false
 	w.expectRead(member, 40, 20)
 }
 

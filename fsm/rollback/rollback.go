@@ -42,11 +42,11 @@ type Config struct {
 	CatchUp func() bool
 	// AwaitCommits waits until the consumer offsets that this leader has accepted so far are applied.
 	AwaitCommits func(context.Context) error
-	// ResetIsOpen reports whether a reset of a queue still moves its consumers and ignores their commits.
-	ResetIsOpen func(group, topic []byte, queueID int32) bool
-	Commit      command.Commit
-	Now         func() time.Time
-	Logger      hclog.Logger
+	// ResetMoves reports whether a reset of a queue still moves its consumers and ignores their commits.
+	ResetMoves func(group, topic []byte, queueID int32) bool
+	Commit     command.Commit
+	Now        func() time.Time
+	Logger     hclog.Logger
 }
 
 // Guard checks the offsets that consumers name. Its methods may be called from any goroutine.

@@ -24,7 +24,7 @@ type world struct {
 	low, end int64
 	now      time.Time
 
-	resetIsOpen bool
+	resetMoves bool
 }
 
 func (w *world) LogRange() (low, end int64) { return w.low, w.end }
@@ -62,7 +62,7 @@ func (w *world) elect(first bool) {
 		Span:         func(string, int32) (int64, int64) { return w.LogRange() },
 		CatchUp:      func() bool { return true },
 		AwaitCommits: func(context.Context) error { return nil },
-		ResetIsOpen:  func([]byte, []byte, int32) bool { return w.resetIsOpen },
+		ResetMoves:   func([]byte, []byte, int32) bool { return w.resetMoves },
 		Commit:       w.commit,
 		Now:          func() time.Time { return w.now },
 		Logger:       hclog.NewNullLogger(),

@@ -93,3 +93,28 @@ func TestAResetAfterARecoveryLeavesOtherConsumersAlone(t *testing.T) {
 		s.wantStored("13")
 	})
 }
+
+func TestAWaitingPullFollowsAResetToItsOffsetAfterARecovery(t *testing.T) {
+	inRecoveredScene(t, func(t *testing.T, s resetScene) {
+		waiting := s.pushPull(20, 20)
+		s.resetTo(20)
+		s.fill(s.dial(), "T", 0, "")
+		s.wantNext(waiting(), remoting.ResponseSuccess, "21")
+		s.wantNext(s.pushPull(21, 21)(), remoting.ResponsePullNotFound, "21")
+		s.wantStored("21")
+	})
+}
+
+// The first member's reminder is lost, so the reset goes on ignoring commits after that member has followed it.
+func TestALateMemberIsMovedWhileAResetAwaitsAReminderAfterARecovery(t *testing.T) {
+	inRecoveredScene(t, func(t *testing.T, s resetScene) {
+		s = s.withJavaConsumer(remoting.Clustering)
+		s.resetTo(3)
+		s.lastReminder()
+		time.Sleep(45 * time.Second)
+		s.wantNext(s.pushPull(15, 6)(), remoting.ResponsePullOffsetMoved, "3")
+		s.wantNext(s.pushPull(3, 3)(), remoting.ResponseSuccess, "20")
+		s.wantNext(s.anotherMember("b@1").pushPull(15, 15)(), remoting.ResponsePullOffsetMoved, "3")
+		s.wantNext(s.pushPull(15, 6)(), remoting.ResponseSuccess, "20")
+	})
+}

@@ -53,7 +53,7 @@ type pull struct {
 
 func (b *Broker) newPull() *pull {
 	p := &pull{b: b}
-	p.Done, p.Recheck, p.release = p.answer, p.checkAgain, p.free
+	p.Done, p.Recheck, p.release = p.answer, p.resume, p.free
 	p.BesideMembers = p.besideMembers
 	p.Member = p.member
 	p.Park = func() error { return b.cfg.Access.Park(p.signer, p.expressionBytes) }
@@ -194,6 +194,12 @@ func (p *pull) checkAgain() error {
 		return &messaging.Error{Reason: messaging.ErrForbidden, Cause: err}
 	}
 	return p.check()
+}
+
+// resume prepares a parked pull for its next read.
+func (p *pull) resume() error {
+	p.b.svc.Rollback.PullHasWaited(p.consumer(), p.Offset)
+	return p.checkAgain()
 }
 
 // pullCodes are the response codes of the outcomes that are answered.
