@@ -46,25 +46,47 @@ func (g *Guard) PullHasWaited(c Consumer, offset int64) {
 	}
 }
 
-// judgeAfterReset returns the stored offset for a member that may have missed a recent reset. p is nil if the
-// connection has not pulled the queue.
-func (g *Guard) judgeAfterReset(c Consumer, p *progress, offset int64, isPull bool) (resume int64, stale bool) {
+// MayMissReset reports whether a consumer has yet to follow a recent reset. Pull leaves such a consumer to a reset that
+// still moves members. The caller must then drop the pull's commit, because that reset can end at any moment.
+func (g *Guard) MayMissReset(c Consumer) bool {
+	if _, marked := g.Position(); !marked || c.isBuiltin() {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.unfollowedReset(c, g.conns[c.Conn].progressOf(c)) != 0
+}
+
+// unfollowedReset is recentReset for a connection that has not followed that reset. p may be nil.
+func (g *Guard) unfollowedReset(c Consumer, p *progress) (millis int64) {
 	reset := g.recentReset(c)
-	if reset == 0 || p != nil && p.followedReset == reset {
+	if p != nil && p.followedReset == reset {
+		return 0
+	}
+	return reset
+}
+
+// judgeAfterReset returns the stored offset for a member that may have missed a recent reset. p is nil for a commit
+// that does not follow from the pulls of its connection.
+func (g *Guard) judgeAfterReset(c Consumer, p *progress, offset int64, isPull bool) (resume int64, stale bool) {
+	reset := g.unfollowedReset(c, p)
+	if reset == 0 {
 		return 0, false
 	}
 	topic := string(c.Topic)
 	first, _ := g.cfg.Span(topic, c.QueueID)
 	stored, isStored := g.cfg.Tables.ConsumerOffset(string(c.Group), topic, c.QueueID)
 	resume = max(stored, first)
-	choosesOffsets := c.Sender.seeks() || c.ByOperator
-	if !isStored || offset <= resume || choosesOffsets {
+	choosesOffsets := c.Sender.seeks() && !c.MayBePush || c.ByOperator
+	switch {
+	case !isStored || offset <= resume || choosesOffsets:
 		if isPull {
 			p.followedReset = reset
 		}
 		return 0, false
-	}
-	if g.cfg.ResetMoves(c.Group, c.Topic, c.QueueID) {
+	case c.MayBePush: // A tool may read at any offset, so only the commits of this connection are refused.
+		return 0, false
+	case isPull && g.cfg.ResetMoves(c.Group, c.Topic, c.QueueID):
 		return 0, false
 	}
 	return resume, true

@@ -40,6 +40,8 @@ type Consumer struct {
 	Sender       Sender
 	// ByOperator says that a Tool's commit is an operator's choice. The commits of Go's consumers look like a Tool's.
 	ByOperator bool
+	// MayBePush says that a PlainPull may be a push consumer whose heartbeat has not arrived yet.
+	MayBePush bool
 	// Heartbeats knows the connection by ConnID.
 	Heartbeats Heartbeats
 	ConnID     uint64
@@ -237,16 +239,19 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 	}
 	conn := g.connectionLocked(c.Conn)
 	p := conn.progressOf(c)
-	if resume, stale = g.judgeAfterReset(c, p, offset, false); stale {
-		return resume, true
-	}
 	if p != nil && p.followsFromPulls(offset, g.cfg.Now()) && !beyond {
+		if resume, stale = g.judgeAfterReset(c, p, offset, false); stale {
+			return resume, true
+		}
 		p.staleCommit = 0
 		p.doubted = 0
 		p.buffersUntil = time.Time{}
 		return 0, false
 	}
-	resume, stale = g.judge(c, conn, position, offset, beyond)
+	// The connection's pulls do not vouch for this offset, even if they have followed a reset.
+	if resume, stale = g.judgeAfterReset(c, nil, offset, false); !stale {
+		resume, stale = g.judge(c, conn, position, offset, beyond)
+	}
 	if stale && resume != Undecided && p != nil && offset <= p.stalePull {
 		p.doubted = offset
 	}

@@ -80,6 +80,35 @@ func TestALateMemberIsNotTakenForAToolAfterARecovery(t *testing.T) {
 	})
 }
 
+// With postSubscriptionWhenPull, a push consumer that has consumed nothing pulls just as a pull consumer does.
+func TestALateMemberIsNotTakenForAPullConsumerAfterARecovery(t *testing.T) {
+	pullAt := func(s resetScene, offset int64) *remoting.Command {
+		return s.c.pull("g", "T", 0, offset, remoting.PullFlagSubscription, 0)
+	}
+	t.Run("after its heartbeat", func(t *testing.T) {
+		inRecoveredScene(t, func(t *testing.T, s resetScene) {
+			s.followReset()
+			late := s.anotherMember("b@1")
+			s.wantNext(pullAt(late, 15), remoting.ResponsePullRetryImmediately, "5")
+			s.wantNext(pullAt(late, 5), remoting.ResponseSuccess, "20")
+			late.commit(15) // It has now consumed the messages that it had from the other recovery.
+			s.wantStored("5")
+			late.commit(17)
+			s.wantStored("17")
+		})
+	})
+	t.Run("before its heartbeat", func(t *testing.T) {
+		inRecoveredScene(t, func(t *testing.T, s resetScene) {
+			s.followReset()
+			late := resetScene{s.node, s.dial()}
+			s.wantNext(pullAt(late, 15), remoting.ResponseSuccess, "20")
+			late.commit(20)
+			s.wantStored("5")
+			s.wantNext(late.pushPull(20, 20)(), remoting.ResponsePullOffsetMoved, "5")
+		})
+	})
+}
+
 func TestAResetAfterARecoveryLeavesOtherConsumersAlone(t *testing.T) {
 	inRecoveredScene(t, func(t *testing.T, s resetScene) {
 		s.followReset()
@@ -87,10 +116,13 @@ func TestAResetAfterARecoveryLeavesOtherConsumersAlone(t *testing.T) {
 
 		seeker := resetScene{s.node, s.dial()}
 		s.wantNext(seeker.c.pull("g", "T", 0, 11, remoting.PullFlagSubscription, 0), remoting.ResponseSuccess, "20")
+		want(t, s.dial().call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 10)...), 0)
+		s.wantStored("10")
+
+		s.c.call(remoting.RequestUnregisterClient, nil, "clientID", "a@1", "consumerGroup", "g")
+		s.wantNext(seeker.c.pull("g", "T", 0, 11, remoting.PullFlagSubscription, 0), remoting.ResponseSuccess, "20")
 		seeker.commit(12)
 		s.wantStored("12")
-		want(t, s.dial().call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 13)...), 0)
-		s.wantStored("13")
 	})
 }
 

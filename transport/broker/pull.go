@@ -124,7 +124,8 @@ func (p *pull) begin() {
 	if h.SysFlag&remoting.PullFlagCommitOffset != 0 {
 		commit = h.CommitOffset
 	}
-	resume, stale := b.svc.Rollback.Pull(p.consumer(), p.Offset, commit)
+	consumer := p.consumer()
+	resume, stale := b.svc.Rollback.Pull(consumer, p.Offset, commit)
 	if stale && resume == rollback.Undecided {
 		p.awaitVerdict()
 		return
@@ -132,7 +133,7 @@ func (p *pull) begin() {
 		p.moveBack(resume, commit >= 0)
 		return
 	}
-	if commit >= 0 && b.leader.Leads() && !p.repeated {
+	if commit >= 0 && b.leader.Leads() && !p.repeated && !b.svc.Rollback.MayMissReset(consumer) {
 		b.svc.Offsets.Commit(p.Group, p.Topic, p.QueueID, commit, nil)
 	}
 	if h.SysFlag&remoting.PullFlagSuspend != 0 && h.SuspendTimeoutMillis > 0 && !p.repeated {

@@ -7,6 +7,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/rollback"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/leader"
@@ -34,6 +35,16 @@ func (b *Broker) consumerOf(conn *transport.Conn, group, topic []byte, queueID i
 func (p *pull) consumer() rollback.Consumer {
 	c := p.b.consumerOf(p.r.Conn, p.Group, p.Topic, p.QueueID)
 	c.Sender = p.sender()
+	if c.Sender != rollback.PlainPull || !p.b.svc.Rollback.Active() {
+		return c
+	}
+	// A push consumer that sends its subscription and has consumed nothing is known only by its heartbeat.
+	member, isMember := p.b.cfg.Clients.Member(string(p.Group), c.ConnID)
+	if !isMember {
+		c.MayBePush = p.b.cfg.Clients.HasMember(string(p.Group), (*clients.Client).IsPushConsumer)
+	} else if member.IsPushConsumer() {
+		c.Sender = rollback.Push
+	}
 	return c
 }
 
