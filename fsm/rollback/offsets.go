@@ -211,6 +211,19 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	return 0, false
 }
 
+// DoubtsCommit reports whether the commit of a pull that has passed Pull must be dropped. Pull leaves a consumer to a
+// reset that still moves members, but that reset can end before the commit is stored. And a consumer that was moved
+// back without dropping the queue can commit the offsets of lost messages.
+func (g *Guard) DoubtsCommit(c Consumer, commit int64) bool {
+	if !g.Active() || c.isBuiltin() {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p, now := g.conns[c.Conn].progressOf(c), g.cfg.Now()
+	return g.unfollowedReset(c, p) != 0 || p != nil && now.Before(p.buffersUntil) && !p.followsFromPulls(commit, now)
+}
+
 // inheritBuffer applies an earlier move of a consumer to its new connection, since its buffer outlives connections.
 func (g *Guard) inheritBuffer(c Consumer, p *progress) {
 	r, returned := g.cfg.Tables.ReturnOf(c.readers()[0])

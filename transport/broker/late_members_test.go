@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -80,32 +81,57 @@ func TestALateMemberIsNotTakenForAToolAfterARecovery(t *testing.T) {
 	})
 }
 
+// plainPull is a pull with a subscription and without a commit.
+func (s resetScene) plainPull(offset int64) *remoting.Command {
+	return s.c.pull("g", "T", 0, offset, remoting.PullFlagSubscription, 0)
+}
+
 // With postSubscriptionWhenPull, a push consumer that has consumed nothing pulls just as a pull consumer does.
 func TestALateMemberIsNotTakenForAPullConsumerAfterARecovery(t *testing.T) {
-	pullAt := func(s resetScene, offset int64) *remoting.Command {
-		return s.c.pull("g", "T", 0, offset, remoting.PullFlagSubscription, 0)
+	for name, isAlone := range map[string]bool{"alone": true, "beside a member": false} {
+		t.Run(name, func(t *testing.T) {
+			inRecoveredScene(t, func(t *testing.T, s resetScene) {
+				s.followReset()
+				if isAlone {
+					want(t, s.c.call(remoting.RequestUnregisterClient, nil, "clientID", "a@1", "consumerGroup", "g"), 0)
+				}
+				late := resetScene{s.node, s.dial()}
+				s.wantNext(late.plainPull(15), remoting.ResponseSuccess, "20")
+				late.commit(20)
+				s.wantStored("5")
+				late.c.beat("b@1", "g", "T")
+				s.wantNext(late.plainPull(20), remoting.ResponsePullOffsetMoved, "5")
+			})
+		})
 	}
-	t.Run("after its heartbeat", func(t *testing.T) {
-		inRecoveredScene(t, func(t *testing.T, s resetScene) {
-			s.followReset()
-			late := s.anotherMember("b@1")
-			s.wantNext(pullAt(late, 15), remoting.ResponsePullRetryImmediately, "5")
-			s.wantNext(pullAt(late, 5), remoting.ResponseSuccess, "20")
-			late.commit(15) // It has now consumed the messages that it had from the other recovery.
-			s.wantStored("5")
-			late.commit(17)
-			s.wantStored("17")
-		})
+}
+
+// Otherwise the messages of the other recovery would end the entries of the new messages with the same offsets.
+func TestALateMemberThatHasConsumedNothingDropsItsCacheAfterARecovery(t *testing.T) {
+	inRecoveredScene(t, func(t *testing.T, s resetScene) {
+		s.followReset()
+		late := s.anotherMember("b@1")
+		s.wantNext(late.pushPull(15, 0)(), remoting.ResponsePullOffsetMoved, "5")
+		s.wantNext(late.pushPull(5, 0)(), remoting.ResponseSuccess, "20")
 	})
-	t.Run("before its heartbeat", func(t *testing.T) {
-		inRecoveredScene(t, func(t *testing.T, s resetScene) {
-			s.followReset()
-			late := resetScene{s.node, s.dial()}
-			s.wantNext(pullAt(late, 15), remoting.ResponseSuccess, "20")
-			late.commit(20)
-			s.wantStored("5")
-			s.wantNext(late.pushPull(20, 20)(), remoting.ResponsePullOffsetMoved, "5")
-		})
+}
+
+// The node cannot tell this push consumer from a pull consumer, so it keeps the lost messages up to offset 15.
+func TestAConsumerThatKeepsItsCacheCommitsNoLostMessageAfterARecovery(t *testing.T) {
+	inResetScene(t, func(t *testing.T, s resetScene) {
+		must(s.svc.Commit(t.Context(), metadata.RollbackAt(0)))
+		commitOffsets(s.node, "g", "T", 2)
+		s = resetScene{s.node, s.dial()}
+		s.wantNext(s.plainPull(15), remoting.ResponsePullRetryImmediately, "2")
+		s.wantNext(s.plainPull(2), remoting.ResponseSuccess, "20")
+		s.c.beat("b@1", "g", "T")
+		for _, lost := range []int64{9, 15} {
+			s.wantNext(s.pushPull(18, lost)(), remoting.ResponseSuccess, "20")
+			s.commit(lost)
+			s.wantStored("2")
+		}
+		s.wantNext(s.pushPull(18, 17)(), remoting.ResponseSuccess, "20")
+		s.wantStored("17")
 	})
 }
 
@@ -115,14 +141,14 @@ func TestAResetAfterARecoveryLeavesOtherConsumersAlone(t *testing.T) {
 		s.wantNext(s.pushPull(15, 9)(), remoting.ResponseSuccess, "20")
 
 		seeker := resetScene{s.node, s.dial()}
-		s.wantNext(seeker.c.pull("g", "T", 0, 11, remoting.PullFlagSubscription, 0), remoting.ResponseSuccess, "20")
-		want(t, s.dial().call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 10)...), 0)
-		s.wantStored("10")
-
-		s.c.call(remoting.RequestUnregisterClient, nil, "clientID", "a@1", "consumerGroup", "g")
-		s.wantNext(seeker.c.pull("g", "T", 0, 11, remoting.PullFlagSubscription, 0), remoting.ResponseSuccess, "20")
+		s.wantNext(seeker.plainPull(11), remoting.ResponseSuccess, "20")
+		beat := strings.Replace(string(heartbeatBody("c@1", "g", "T")), "PASSIVELY", "ACTIVELY", 1)
+		want(t, seeker.c.call(remoting.RequestHeartBeat, []byte(beat)), 0)
+		s.wantNext(seeker.plainPull(11), remoting.ResponseSuccess, "20")
 		seeker.commit(12)
 		s.wantStored("12")
+		want(t, s.dial().call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 13)...), 0)
+		s.wantStored("13")
 	})
 }
 

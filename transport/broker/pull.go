@@ -133,7 +133,7 @@ func (p *pull) begin() {
 		p.moveBack(resume, commit >= 0)
 		return
 	}
-	if commit >= 0 && b.leader.Leads() && !p.repeated && !b.svc.Rollback.MayMissReset(consumer) {
+	if commit >= 0 && b.leader.Leads() && !p.repeated && !b.svc.Rollback.DoubtsCommit(consumer, commit) {
 		b.svc.Offsets.Commit(p.Group, p.Topic, p.QueueID, commit, nil)
 	}
 	if h.SysFlag&remoting.PullFlagSuspend != 0 && h.SuspendTimeoutMillis > 0 && !p.repeated {

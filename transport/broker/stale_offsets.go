@@ -7,7 +7,6 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/rollback"
-	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/leader"
@@ -40,9 +39,8 @@ func (p *pull) consumer() rollback.Consumer {
 	}
 	// A push consumer that sends its subscription and has consumed nothing is known only by its heartbeat.
 	member, isMember := p.b.cfg.Clients.Member(string(p.Group), c.ConnID)
-	if !isMember {
-		c.MayBePush = p.b.cfg.Clients.HasMember(string(p.Group), (*clients.Client).IsPushConsumer)
-	} else if member.IsPushConsumer() {
+	c.MayBePush = !isMember
+	if member.IsPushConsumer() {
 		c.Sender = rollback.Push
 	}
 	return c
@@ -82,17 +80,19 @@ func (b *Broker) markOneWay(next transport.Handler) transport.Handler {
 	}
 }
 
-// moveBack responds to a pull with a stale offset. A push consumer that commits lowers its offset only after
-// PULL_OFFSET_MOVED. A broadcasting consumer must not get that code: it would drop the queue, and begin again at the
-// offset in its file or at the end.
+// moveBack responds to a pull with a stale offset. A clustering push consumer lowers its offset, and drops the lost
+// messages in its cache, only after PULL_OFFSET_MOVED. A broadcasting consumer must not get that code: it would drop
+// the queue, and begin again at the offset in its file or at the end.
 func (p *pull) moveBack(resume int64, commits bool) {
 	span := p.b.svc.Span(string(p.Topic), p.QueueID)
 	p.Next = resume
 	p.Result.Status, p.Result.MinOffset, p.Result.MaxOffset = store.OffsetOverflowBadly, span.First, span.End
 	p.Outcome = messaging.ReadAgain
-	if commits {
+	c := p.consumer()
+	_, online, broadcasting := p.b.cfg.Clients.Lookup(p.Group, p.Topic)
+	if commits || c.Sender == rollback.Push && online && !broadcasting {
 		p.Outcome = messaging.OffsetMoved
-		p.b.keepPlace(p.consumer(), resume)
+		p.b.keepPlace(c, resume)
 	}
 	p.answer(nil)
 }
