@@ -46,6 +46,17 @@ func (g *Guard) PullHasWaited(c Consumer, offset int64) {
 	}
 }
 
+// MayMissReset reports whether a consumer has yet to follow a recent reset. Pull leaves such a consumer to a reset that
+// still moves members. The caller must then drop the pull's commit, because that reset can end at any moment.
+func (g *Guard) MayMissReset(c Consumer) bool {
+	if _, marked := g.Position(); !marked || c.isBuiltin() {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.unfollowedReset(c, g.conns[c.Conn].progressOf(c)) != 0
+}
+
 // unfollowedReset is recentReset for a connection that has not followed that reset. p may be nil.
 func (g *Guard) unfollowedReset(c Consumer, p *progress) (millis int64) {
 	reset := g.recentReset(c)

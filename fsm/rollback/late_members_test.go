@@ -47,13 +47,13 @@ func TestAnOpenResetDoesNotVouchForAMember(t *testing.T) {
 	w.resetMoves = true
 	w.expectRead(member, 40, 40)
 	// The reset can end between the verdict on a commit and the storing of that commit.
-	if _, stale := w.Commit(member, 40); !stale || !w.DoubtsCommit(member, 40) {
-		t.Errorf("a commit is left to the open reset: stale %t, doubted %t", stale, w.DoubtsCommit(member, 40))
+	if _, stale := w.Commit(member, 40); !stale || !w.MayMissReset(member) {
+		t.Errorf("a commit is left to the open reset: stale %t, may miss the reset %t", stale, w.MayMissReset(member))
 	}
 	w.resetMoves = false
 	w.expectRead(member, 40, 20)
 	w.expectRead(member, 20, 20)
-	if w.DoubtsCommit(member, 20) {
+	if w.MayMissReset(member) {
 		t.Error("the commits of a member that has followed the reset are dropped")
 	}
 }

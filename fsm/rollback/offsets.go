@@ -37,7 +37,9 @@ type Consumer struct {
 	Group, Topic []byte
 	QueueID      int32
 	Broadcasting bool
-	Sender       Sender
+	// Clustering says that heartbeats show the consumer group, and that it does not broadcast.
+	Clustering bool
+	Sender     Sender
 	// ByOperator says that a Tool's commit is an operator's choice. The commits of Go's consumers look like a Tool's.
 	ByOperator bool
 	// MayBePush says that a PlainPull may be a push consumer whose heartbeat has not arrived yet.
@@ -45,6 +47,12 @@ type Consumer struct {
 	// Heartbeats knows the connection by ConnID.
 	Heartbeats Heartbeats
 	ConnID     uint64
+}
+
+// DropsQueue reports whether a consumer that is moved back can be told to drop the messages that it has fetched. commit
+// is that of its pull. Only a clustering push consumer can, and only such a consumer commits in a pull.
+func (c Consumer) DropsQueue(commit int64) bool {
+	return commit >= 0 || c.Sender == Push && c.Clustering
 }
 
 func (c Consumer) queue() queue { return queue{string(c.Topic), c.QueueID} }
@@ -106,6 +114,10 @@ type progress struct {
 	stalePull    int64 // the offset from which it was moved back, or 0
 	staleCommit  int64 // the stale offset that it may commit until it has consumed something, or 0
 	lastPull     int64 // the offset of its latest valid pull
+	// fetchesAhead says that the consumer may pull again before its application has consumed the earlier messages.
+	fetchesAhead bool
+	// keptQueueAt is the offset to which the consumer was moved back without dropping the queue, or nil.
+	keptQueueAt *int64
 	// buffersUntil is set for a consumer that was moved back without dropping the queue. Until then its application may
 	// still be working on lost messages, whose offsets it commits.
 	buffersUntil time.Time
@@ -116,15 +128,32 @@ type progress struct {
 }
 
 // followsFromPulls reports whether a committed offset refers to messages that the connection has pulled from this log.
-func (p *progress) followsFromPulls(offset int64, now time.Time) bool {
-	switch {
-	case !p.valid, offset == p.staleCommit, offset == p.doubted:
+func (p *progress) followsFromPulls(c Consumer, offset int64, now time.Time) bool {
+	if !p.valid || offset == p.staleCommit {
 		return false
-	case now.After(p.buffersUntil):
-		return true
 	}
+	hasCaughtUp := offset == p.lastPull
+	if now.After(p.buffersUntil) {
+		return hasCaughtUp || offset != p.doubted
+	}
+	// The offset of a lost message can equal that of the latest pull.
+	hasCaughtUp = hasCaughtUp && (!p.fetchesAhead || c.ByOperator)
 	wentBack := offset < p.doubted
-	return wentBack || offset == p.lastPull || offset > p.stalePull
+	return offset != p.doubted && (wentBack || hasCaughtUp || offset > p.stalePull)
+}
+
+// noteMove notes that a pull is moved back from an offset to another offset.
+func (p *progress) noteMove(from, to int64, dropsQueue bool, now time.Time) {
+	if dropsQueue && p.keptQueueAt != nil { // Until it begins again, it can commit the offsets of lost messages.
+		p.valid = false
+		from = max(from, p.stalePull)
+	}
+	p.stalePull, p.staleCommit = from, from
+	if dropsQueue {
+		p.keptQueueAt, p.buffersUntil = nil, time.Time{}
+	} else {
+		p.keptQueueAt, p.buffersUntil = new(to), now.Add(ReturnTime)
+	}
 }
 
 // connectionLocked keeps nothing for a connection that has ended, since Closed may have run already.
@@ -171,6 +200,8 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	conn := g.connectionLocked(c.Conn)
 	p := conn.begin(c, g.cfg.Now())
 	switch {
+	case p.keptQueueAt != nil && c.DropsQueue(commit): // Its kind was not known when it was moved back.
+		resume, stale = *p.keptQueueAt, true
 	case p.revoked != nil && highest > p.revoked.resume:
 		resume, stale = p.revoked.resume, true
 	case !p.valid:
@@ -192,14 +223,12 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 				"consumer-group", string(c.Group), "topic", string(c.Topic), "queue", c.QueueID, "from", offset,
 				"to", resume)
 		}
-		p.stalePull, p.staleCommit = offset, offset
-		if commit < 0 {
-			p.buffersUntil = g.cfg.Now().Add(ReturnTime)
-		}
+		p.noteMove(offset, resume, c.DropsQueue(commit), g.cfg.Now())
 		return resume, true
 	}
 	p.lastPull = offset
-	if !p.valid && commit < 0 {
+	p.fetchesAhead = c.Sender != PlainPull || c.MayBePush
+	if !p.valid && !c.DropsQueue(commit) {
 		g.inheritBuffer(c, p)
 	}
 	if !p.valid || c.Broadcasting && !p.broadcasting {
@@ -209,19 +238,6 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 		}
 	}
 	return 0, false
-}
-
-// DoubtsCommit reports whether the commit of a pull that has passed Pull must be dropped. Pull leaves a consumer to a
-// reset that still moves members, but that reset can end before the commit is stored. And a consumer that was moved
-// back without dropping the queue can commit the offsets of lost messages.
-func (g *Guard) DoubtsCommit(c Consumer, commit int64) bool {
-	if !g.Active() || c.isBuiltin() {
-		return false
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	p, now := g.conns[c.Conn].progressOf(c), g.cfg.Now()
-	return g.unfollowedReset(c, p) != 0 || p != nil && now.Before(p.buffersUntil) && !p.followsFromPulls(commit, now)
 }
 
 // inheritBuffer applies an earlier move of a consumer to its new connection, since its buffer outlives connections.
@@ -252,7 +268,7 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 	}
 	conn := g.connectionLocked(c.Conn)
 	p := conn.progressOf(c)
-	if p != nil && p.followsFromPulls(offset, g.cfg.Now()) && !beyond {
+	if p != nil && p.followsFromPulls(c, offset, g.cfg.Now()) && !beyond {
 		if resume, stale = g.judgeAfterReset(c, p, offset, false); stale {
 			return resume, true
 		}

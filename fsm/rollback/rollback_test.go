@@ -206,7 +206,7 @@ func TestCommitsOfBufferedLostMessages(t *testing.T) {
 	}{
 		"it has gone back":            {0, 60, 15},
 		"it has passed the old pull":  {0, 60, 41},
-		"it has consumed all it has":  {0, 38, 38},
+		"it stays at its last pull":   {2 * ReturnTime, 35, 35},
 		"its buffer must be finished": {2 * ReturnTime, 60, 37},
 	} {
 		w, lite := newWorld(t), connect("")
@@ -222,6 +222,21 @@ func TestCommitsOfBufferedLostMessages(t *testing.T) {
 		w.pass(c.after)
 		if _, stale := w.Commit(lite, c.commit); stale {
 			t.Errorf("%s: the commit of %d is refused", name, c.commit)
+		}
+	}
+}
+
+// The application of a plain pull consumer has consumed all that it has when it pulls again.
+func TestAPlainPullConsumerCommitsTheOffsetOfItsLatestPull(t *testing.T) {
+	for _, mayBePush := range []bool{false, true} {
+		w, c := newWorld(t), connect("")
+		c.Sender, c.MayBePush = PlainPull, mayBePush
+		w.restore()
+		w.expectRead(c, 40, 10)
+		w.expectRead(c, 10, 10)
+		w.expectRead(c, 38, 38)
+		if _, stale := w.Commit(c, 38); stale != mayBePush {
+			t.Errorf("the commit is stale: %t, for a consumer that may be a push consumer: %t", stale, mayBePush)
 		}
 	}
 }

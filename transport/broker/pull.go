@@ -130,10 +130,10 @@ func (p *pull) begin() {
 		p.awaitVerdict()
 		return
 	} else if stale {
-		p.moveBack(resume, commit >= 0)
+		p.moveBack(resume, consumer.DropsQueue(commit))
 		return
 	}
-	if commit >= 0 && b.leader.Leads() && !p.repeated && !b.svc.Rollback.DoubtsCommit(consumer, commit) {
+	if commit >= 0 && b.leader.Leads() && !p.repeated && !b.svc.Rollback.MayMissReset(consumer) {
 		b.svc.Offsets.Commit(p.Group, p.Topic, p.QueueID, commit, nil)
 	}
 	if h.SysFlag&remoting.PullFlagSuspend != 0 && h.SuspendTimeoutMillis > 0 && !p.repeated {

@@ -26,7 +26,8 @@ func (b *Broker) consumerOf(conn *transport.Conn, group, topic []byte, queueID i
 		ConnID:     conn.ID(),
 	}
 	if b.svc.Rollback.Active() {
-		_, _, c.Broadcasting = b.cfg.Clients.Lookup(group, topic)
+		_, online, broadcasting := b.cfg.Clients.Lookup(group, topic)
+		c.Broadcasting, c.Clustering = broadcasting, online && !broadcasting
 	}
 	return c
 }
@@ -83,16 +84,14 @@ func (b *Broker) markOneWay(next transport.Handler) transport.Handler {
 // moveBack responds to a pull with a stale offset. A clustering push consumer lowers its offset, and drops the lost
 // messages in its cache, only after PULL_OFFSET_MOVED. A broadcasting consumer must not get that code: it would drop
 // the queue, and begin again at the offset in its file or at the end.
-func (p *pull) moveBack(resume int64, commits bool) {
+func (p *pull) moveBack(resume int64, dropsQueue bool) {
 	span := p.b.svc.Span(string(p.Topic), p.QueueID)
 	p.Next = resume
 	p.Result.Status, p.Result.MinOffset, p.Result.MaxOffset = store.OffsetOverflowBadly, span.First, span.End
 	p.Outcome = messaging.ReadAgain
-	c := p.consumer()
-	_, online, broadcasting := p.b.cfg.Clients.Lookup(p.Group, p.Topic)
-	if commits || c.Sender == rollback.Push && online && !broadcasting {
+	if dropsQueue {
 		p.Outcome = messaging.OffsetMoved
-		p.b.keepPlace(c, resume)
+		p.b.keepPlace(p.consumer(), resume)
 	}
 	p.answer(nil)
 }
