@@ -73,9 +73,8 @@ func (g *Guard) judgeAfterReset(c Consumer, p *progress, offset int64, isPull bo
 	if reset == 0 {
 		return 0, false
 	}
-	topic := string(c.Topic)
-	first, _ := g.cfg.Span(topic, c.QueueID)
-	stored, isStored := g.cfg.Tables.ConsumerOffset(string(c.Group), topic, c.QueueID)
+	first, _ := g.cfg.Span(string(c.Topic), c.QueueID)
+	stored, isStored := g.storedOffset(c)
 	resume = max(stored, first)
 	choosesOffsets := c.Sender.seeks() && !c.MayBePush || c.ByOperator
 	switch {

@@ -37,9 +37,7 @@ type Consumer struct {
 	Group, Topic []byte
 	QueueID      int32
 	Broadcasting bool
-	// Clustering says that heartbeats show the consumer group, and that it does not broadcast.
-	Clustering bool
-	Sender     Sender
+	Sender       Sender
 	// ByOperator says that a Tool's commit is an operator's choice. The commits of Go's consumers look like a Tool's.
 	ByOperator bool
 	// MayBePush says that a PlainPull may be a push consumer whose heartbeat has not arrived yet.
@@ -47,12 +45,6 @@ type Consumer struct {
 	// Heartbeats knows the connection by ConnID.
 	Heartbeats Heartbeats
 	ConnID     uint64
-}
-
-// DropsQueue reports whether a consumer that is moved back can be told to drop the messages that it has fetched. commit
-// is that of its pull. Only a clustering push consumer can, and only such a consumer commits in a pull.
-func (c Consumer) DropsQueue(commit int64) bool {
-	return commit >= 0 || c.Sender == Push && c.Clustering
 }
 
 func (c Consumer) queue() queue { return queue{string(c.Topic), c.QueueID} }
@@ -114,10 +106,10 @@ type progress struct {
 	stalePull    int64 // the offset from which it was moved back, or 0
 	staleCommit  int64 // the stale offset that it may commit until it has consumed something, or 0
 	lastPull     int64 // the offset of its latest valid pull
-	// fetchesAhead says that the consumer may pull again before its application has consumed the earlier messages.
-	fetchesAhead bool
-	// keptQueueAt is the offset to which the consumer was moved back without dropping the queue, or nil.
-	keptQueueAt *int64
+	// sender is the kind that the latest valid pull has shown. A consumer that may be a push consumer counts as Push.
+	sender Sender
+	// keptQueueAt is the offset to which the consumer was moved back without dropping the queue.
+	keptQueueAt int64
 	// buffersUntil is set for a consumer that was moved back without dropping the queue. Until then its application may
 	// still be working on lost messages, whose offsets it commits.
 	buffersUntil time.Time
@@ -136,23 +128,27 @@ func (p *progress) followsFromPulls(c Consumer, offset int64, now time.Time) boo
 	if now.After(p.buffersUntil) {
 		return hasCaughtUp || offset != p.doubted
 	}
-	// The offset of a lost message can equal that of the latest pull.
-	hasCaughtUp = hasCaughtUp && (!p.fetchesAhead || c.ByOperator)
+	if !c.ByOperator {
+		if p.sender == Push { // It drops the queue at its first pull with a commit.
+			return false
+		}
+		// Other consumers fetch ahead, and the offset of a lost message can equal that of their latest pull.
+		hasCaughtUp = hasCaughtUp && p.sender == PlainPull
+	}
 	wentBack := offset < p.doubted
 	return offset != p.doubted && (wentBack || hasCaughtUp || offset > p.stalePull)
 }
 
 // noteMove notes that a pull is moved back from an offset to another offset.
 func (p *progress) noteMove(from, to int64, dropsQueue bool, now time.Time) {
-	if dropsQueue && p.keptQueueAt != nil { // Until it begins again, it can commit the offsets of lost messages.
+	if dropsQueue && now.Before(p.buffersUntil) { // Until it begins again, it can commit the offsets of lost messages.
 		p.valid = false
 		from = max(from, p.stalePull)
 	}
 	p.stalePull, p.staleCommit = from, from
+	p.keptQueueAt, p.buffersUntil = to, now.Add(ReturnTime)
 	if dropsQueue {
-		p.keptQueueAt, p.buffersUntil = nil, time.Time{}
-	} else {
-		p.keptQueueAt, p.buffersUntil = new(to), now.Add(ReturnTime)
+		p.buffersUntil = time.Time{}
 	}
 }
 
@@ -199,9 +195,10 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	}
 	conn := g.connectionLocked(c.Conn)
 	p := conn.begin(c, g.cfg.Now())
+	dropsQueue := commit >= 0 // Only a consumer that commits in its pulls can be told to do so.
 	switch {
-	case p.keptQueueAt != nil && c.DropsQueue(commit): // Its kind was not known when it was moved back.
-		resume, stale = *p.keptQueueAt, true
+	case dropsQueue && g.cfg.Now().Before(p.buffersUntil): // It had consumed nothing when it was moved back.
+		resume, stale = min(p.keptQueueAt, commit), true
 	case p.revoked != nil && highest > p.revoked.resume:
 		resume, stale = p.revoked.resume, true
 	case !p.valid:
@@ -213,6 +210,10 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	if stale && resume == Undecided {
 		return Undecided, true
 	}
+	if _, isStored := g.storedOffset(c); stale && dropsQueue && !isStored {
+		first, _ := g.cfg.Span(string(c.Topic), c.QueueID)
+		resume = min(resume, max(commit, first)) // The queue that it drops can hold messages from before the rollback.
+	}
 	p.revoked = nil
 	if c.Sender.seeks() { // A seek counts for one pull.
 		conn.lookups[queue{string(c.Topic), c.QueueID}].seeks = false
@@ -223,12 +224,15 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 				"consumer-group", string(c.Group), "topic", string(c.Topic), "queue", c.QueueID, "from", offset,
 				"to", resume)
 		}
-		p.noteMove(offset, resume, c.DropsQueue(commit), g.cfg.Now())
+		p.noteMove(offset, resume, dropsQueue, g.cfg.Now())
 		return resume, true
 	}
 	p.lastPull = offset
-	p.fetchesAhead = c.Sender != PlainPull || c.MayBePush
-	if !p.valid && !c.DropsQueue(commit) {
+	p.sender = c.Sender
+	if c.MayBePush {
+		p.sender = Push
+	}
+	if !p.valid && !dropsQueue {
 		g.inheritBuffer(c, p)
 	}
 	if !p.valid || c.Broadcasting && !p.broadcasting {
@@ -240,6 +244,10 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	return 0, false
 }
 
+func (g *Guard) storedOffset(c Consumer) (int64, bool) {
+	return g.cfg.Tables.ConsumerOffset(string(c.Group), string(c.Topic), c.QueueID)
+}
+
 // inheritBuffer applies an earlier move of a consumer to its new connection, since its buffer outlives connections.
 func (g *Guard) inheritBuffer(c Consumer, p *progress) {
 	r, returned := g.cfg.Tables.ReturnOf(c.readers()[0])
@@ -247,7 +255,10 @@ func (g *Guard) inheritBuffer(c Consumer, p *progress) {
 	if !returned || c.Broadcasting || r.StaleOffset <= p.stalePull || g.cfg.Now().After(until) {
 		return
 	}
-	p.stalePull = r.StaleOffset
+	p.stalePull, p.keptQueueAt = r.StaleOffset, p.lastPull
+	if stored, ok := g.storedOffset(c); ok {
+		p.keptQueueAt = min(p.keptQueueAt, stored)
+	}
 	if until.After(p.buffersUntil) {
 		p.buffersUntil = until
 	}
@@ -295,7 +306,7 @@ func (g *Guard) judge(c Consumer, conn *connection, position, offset int64, beyo
 	reused, known := g.firstReused(topic, c.QueueID, position)
 	resume = reused
 	from, doubted := g.cfg.Tables.DoubtedOffsets()
-	committed, ok := g.cfg.Tables.ConsumerOffset(string(c.Group), topic, c.QueueID)
+	committed, ok := g.storedOffset(c)
 	if doubted { // This is what lowerDoubtedOffsets will store.
 		limit, limitKnown := g.firstReused(topic, c.QueueID, from)
 		committed, known = min(committed, limit), known && limitKnown

@@ -241,6 +241,29 @@ func TestAPlainPullConsumerCommitsTheOffsetOfItsLatestPull(t *testing.T) {
 	}
 }
 
+// The consumer group began after the restore point, and has yet to consume the messages 3 to 9 from before that point.
+func TestAConsumerWithoutAStoredOffsetDropsNoMessageFromBeforeTheRollback(t *testing.T) {
+	for commit, want := range map[int64]int64{3: 3, 25: 10} {
+		w, c := newWorld(t), pushing("")
+		c.Group = []byte("younger")
+		w.restore()
+		if resume, stale := w.Pull(c, 40, commit); !stale || resume != want {
+			t.Errorf("commit %d: the pull is stale: %t, and continues at %d, want %d", commit, stale, resume, want)
+		}
+	}
+
+	w, c := newWorld(t), pushing("")
+	c.Group = []byte("younger")
+	w.restore()
+	w.expectRead(c, 40, 10) // It has consumed nothing, and keeps the queue.
+	w.expectRead(c, 10, 10)
+	offsets := []command.ConsumerOffset{{Group: "younger", Topic: "t", Offset: 3}}
+	w.must(w.commit(t.Context(), command.OffsetsCommit{Offsets: offsets}))
+	if resume, stale := w.Pull(c, 20, 3); !stale || resume != 3 {
+		t.Errorf("its first pull with a commit is stale: %t, and continues at %d, want 3", stale, resume)
+	}
+}
+
 func TestTheBufferOutlivesTheConnection(t *testing.T) {
 	w, lite := newWorld(t), connect("")
 	w.restore()

@@ -100,7 +100,7 @@ func TestALateMemberIsNotTakenForAPullConsumerAfterARecovery(t *testing.T) {
 				late.commit(20)
 				s.wantStored("5")
 				late.c.beat("b@1", "g", "T")
-				s.wantNext(late.plainPull(20), remoting.ResponsePullOffsetMoved, "5")
+				s.wantNext(late.plainPull(20), remoting.ResponsePullRetryImmediately, "5")
 			})
 		})
 	}
@@ -111,44 +111,15 @@ func TestALateMemberThatHasConsumedNothingDropsItsCacheAfterARecovery(t *testing
 	inRecoveredScene(t, func(t *testing.T, s resetScene) {
 		s.followReset()
 		late := s.anotherMember("b@1")
-		s.wantNext(late.pushPull(15, 0)(), remoting.ResponsePullOffsetMoved, "5")
+		s.wantNext(late.pushPull(15, 0)(), remoting.ResponsePullRetryImmediately, "5")
+		s.wantNext(late.pushPull(5, 0)(), remoting.ResponseSuccess, "20")
+		late.commit(20)
+		s.wantStored("5")
+		s.wantNext(late.pushPull(20, 20)(), remoting.ResponsePullOffsetMoved, "5")
 		s.wantNext(late.pushPull(5, 5)(), remoting.ResponseSuccess, "20")
 		s.wantNext(late.pushPull(15, 15)(), remoting.ResponseSuccess, "20")
 		s.wantStored("15")
 	})
-}
-
-// Before its heartbeat, this push consumer looks like a pull consumer. It keeps the lost messages up to offset 25.
-func TestAPushConsumerDropsItsCacheOnceItIsKnownAfterARecovery(t *testing.T) {
-	for name, showItself := range map[string]func(resetScene) *remoting.Command{
-		"by a commit in a pull": func(s resetScene) *remoting.Command {
-			flags := int32(remoting.PullFlagSubscription | remoting.PullFlagCommitOffset)
-			return s.c.pull("g", "T", 0, 20, flags, 0, "commitOffset", "22")
-		},
-		"by its heartbeat": func(s resetScene) *remoting.Command {
-			s.c.beat("b@1", "g", "T")
-			return s.plainPull(20)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inResetScene(t, func(t *testing.T, s resetScene) {
-				must(s.svc.Commit(t.Context(), metadata.RollbackAt(0)))
-				commitOffsets(s.node, "g", "T", 2)
-				s = resetScene{s.node, s.dial()}
-				s.wantNext(s.plainPull(25), remoting.ResponsePullRetryImmediately, "2")
-				s.wantNext(s.plainPull(2), remoting.ResponseSuccess, "20")
-				s.wantNext(s.plainPull(20), remoting.ResponsePullNotFound, "20")
-				s.commit(20)
-				s.wantNext(showItself(s), remoting.ResponsePullOffsetMoved, "2")
-				s.commit(18)
-				s.wantStored("2")
-				s.c.beat("b@1", "g", "T")
-				s.wantNext(s.pushPull(2, 2)(), remoting.ResponseSuccess, "20")
-				s.commit(17)
-				s.wantStored("17")
-			})
-		})
-	}
 }
 
 func TestAResetAfterARecoveryLeavesOtherConsumersAlone(t *testing.T) {

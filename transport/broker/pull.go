@@ -130,7 +130,7 @@ func (p *pull) begin() {
 		p.awaitVerdict()
 		return
 	} else if stale {
-		p.moveBack(resume, consumer.DropsQueue(commit))
+		p.moveBack(resume, commit >= 0)
 		return
 	}
 	if commit >= 0 && b.leader.Leads() && !p.repeated && !b.svc.Rollback.MayMissReset(consumer) {

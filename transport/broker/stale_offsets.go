@@ -26,8 +26,7 @@ func (b *Broker) consumerOf(conn *transport.Conn, group, topic []byte, queueID i
 		ConnID:     conn.ID(),
 	}
 	if b.svc.Rollback.Active() {
-		_, online, broadcasting := b.cfg.Clients.Lookup(group, topic)
-		c.Broadcasting, c.Clustering = broadcasting, online && !broadcasting
+		_, _, c.Broadcasting = b.cfg.Clients.Lookup(group, topic)
 	}
 	return c
 }
@@ -81,15 +80,15 @@ func (b *Broker) markOneWay(next transport.Handler) transport.Handler {
 	}
 }
 
-// moveBack responds to a pull with a stale offset. A clustering push consumer lowers its offset, and drops the lost
-// messages in its cache, only after PULL_OFFSET_MOVED. A broadcasting consumer must not get that code: it would drop
-// the queue, and begin again at the offset in its file or at the end.
-func (p *pull) moveBack(resume int64, dropsQueue bool) {
+// moveBack responds to a pull with a stale offset. A push consumer that commits lowers its offset only after
+// PULL_OFFSET_MOVED. A broadcasting consumer must not get that code: it would drop the queue, and begin again at the
+// offset in its file or at the end.
+func (p *pull) moveBack(resume int64, commits bool) {
 	span := p.b.svc.Span(string(p.Topic), p.QueueID)
 	p.Next = resume
 	p.Result.Status, p.Result.MinOffset, p.Result.MaxOffset = store.OffsetOverflowBadly, span.First, span.End
 	p.Outcome = messaging.ReadAgain
-	if dropsQueue {
+	if commits {
 		p.Outcome = messaging.OffsetMoved
 		p.b.keepPlace(p.consumer(), resume)
 	}
