@@ -140,6 +140,13 @@ func (r QueueReader) key() string {
 	return fmt.Sprintf("%s%s %s %d %s", returnPrefix, r.Group, r.Topic, r.QueueID, r.Host)
 }
 
+// Caches returns the reader that stands for the members which were moved back and have kept their fetched messages. No
+// host has that name.
+func (r QueueReader) Caches() QueueReader {
+	r.Host = "caches"
+	return r
+}
+
 // Return describes how a QueueReader came back after the rollback.
 type Return struct {
 	// Millis is the time of its first pull at a valid offset.

@@ -108,48 +108,14 @@ type progress struct {
 	lastPull     int64 // the offset of its latest valid pull
 	// sender is the kind that the latest valid pull has shown. A consumer that may be a push consumer counts as Push.
 	sender Sender
-	// keptQueueAt is the offset to which the consumer was moved back without dropping the queue.
-	keptQueueAt int64
 	// buffersUntil is set for a consumer that was moved back without dropping the queue. Until then its application may
 	// still be working on lost messages, whose offsets it commits.
 	buffersUntil time.Time
+	hasDropped   bool   // it was told to drop the queue, so it inherits no buffer
 	doubted      int64  // the latest commit that may have been such an offset, or 0
 	revoked      *claim // a lookup that no longer counts for it, until its next pull
 	// followedReset is the time of the last reset after which it has pulled at a valid offset, or 0.
 	followedReset int64
-}
-
-// followsFromPulls reports whether a committed offset refers to messages that the connection has pulled from this log.
-func (p *progress) followsFromPulls(c Consumer, offset int64, now time.Time) bool {
-	if !p.valid || offset == p.staleCommit {
-		return false
-	}
-	hasCaughtUp := offset == p.lastPull
-	if now.After(p.buffersUntil) {
-		return hasCaughtUp || offset != p.doubted
-	}
-	if !c.ByOperator {
-		if p.sender == Push { // It drops the queue at its first pull with a commit.
-			return false
-		}
-		// Other consumers fetch ahead, and the offset of a lost message can equal that of their latest pull.
-		hasCaughtUp = hasCaughtUp && p.sender == PlainPull
-	}
-	wentBack := offset < p.doubted
-	return offset != p.doubted && (wentBack || hasCaughtUp || offset > p.stalePull)
-}
-
-// noteMove notes that a pull is moved back from an offset to another offset.
-func (p *progress) noteMove(from, to int64, dropsQueue bool, now time.Time) {
-	if dropsQueue && now.Before(p.buffersUntil) { // Until it begins again, it can commit the offsets of lost messages.
-		p.valid = false
-		from = max(from, p.stalePull)
-	}
-	p.stalePull, p.staleCommit = from, from
-	p.keptQueueAt, p.buffersUntil = to, now.Add(ReturnTime)
-	if dropsQueue {
-		p.buffersUntil = time.Time{}
-	}
 }
 
 // connectionLocked keeps nothing for a connection that has ended, since Closed may have run already.
@@ -196,9 +162,13 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	conn := g.connectionLocked(c.Conn)
 	p := conn.begin(c, g.cfg.Now())
 	dropsQueue := commit >= 0 // Only a consumer that commits in its pulls can be told to do so.
+	if !p.valid {
+		g.inheritBuffer(c, p)
+	}
 	switch {
-	case dropsQueue && g.cfg.Now().Before(p.buffersUntil): // It had consumed nothing when it was moved back.
-		resume, stale = min(p.keptQueueAt, commit), true
+	case dropsQueue && (p.buffers(g.cfg.Now()) || beyond && commit > offset): // Its cache can hold lost messages.
+		resume, _ = g.resumeOffset(c, position)
+		stale = true
 	case p.revoked != nil && highest > p.revoked.resume:
 		resume, stale = p.revoked.resume, true
 	case !p.valid:
@@ -219,21 +189,18 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 		conn.lookups[queue{string(c.Topic), c.QueueID}].seeks = false
 	}
 	if stale {
-		if p.stalePull == 0 {
+		if p.staleCommit == 0 {
 			g.cfg.Logger.Info("a consumer may have an offset of lost messages, and is moved back", "client", c.Host,
 				"consumer-group", string(c.Group), "topic", string(c.Topic), "queue", c.QueueID, "from", offset,
 				"to", resume)
 		}
-		p.noteMove(offset, resume, dropsQueue, g.cfg.Now())
+		g.noteMove(c, p, offset, dropsQueue)
 		return resume, true
 	}
 	p.lastPull = offset
 	p.sender = c.Sender
 	if c.MayBePush {
 		p.sender = Push
-	}
-	if !p.valid && !dropsQueue {
-		g.inheritBuffer(c, p)
 	}
 	if !p.valid || c.Broadcasting && !p.broadcasting {
 		p.valid, p.broadcasting = true, c.Broadcasting
@@ -246,22 +213,6 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 
 func (g *Guard) storedOffset(c Consumer) (int64, bool) {
 	return g.cfg.Tables.ConsumerOffset(string(c.Group), string(c.Topic), c.QueueID)
-}
-
-// inheritBuffer applies an earlier move of a consumer to its new connection, since its buffer outlives connections.
-func (g *Guard) inheritBuffer(c Consumer, p *progress) {
-	r, returned := g.cfg.Tables.ReturnOf(c.readers()[0])
-	until := time.UnixMilli(r.Millis).Add(ReturnTime)
-	if !returned || c.Broadcasting || r.StaleOffset <= p.stalePull || g.cfg.Now().After(until) {
-		return
-	}
-	p.stalePull, p.keptQueueAt = r.StaleOffset, p.lastPull
-	if stored, ok := g.storedOffset(c); ok {
-		p.keptQueueAt = min(p.keptQueueAt, stored)
-	}
-	if until.After(p.buffersUntil) {
-		p.buffersUntil = until
-	}
 }
 
 // Commit checks an offset that is committed without a pull. If it is stale, Commit returns where the consumer group
@@ -301,6 +252,22 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 // judge decides about an offset that does not follow from the earlier pulls of its connection. beyond is the
 // result of beyondEnd.
 func (g *Guard) judge(c Consumer, conn *connection, position, offset int64, beyond bool) (resume int64, stale bool) {
+	resume, lastValid := g.resumeOffset(c, position)
+	switch {
+	case offset <= lastValid:
+		return 0, false
+	case resume == Undecided:
+		return Undecided, beyond || g.mayBeStale(c, offset)
+	case beyond:
+		return resume, true
+	case g.mayBeStale(c, offset) && conn.lookups[c.queue()].attribute(c, offset, resume, g.cfg.Now()):
+		return 0, false
+	}
+	return resume, g.mayBeStale(c, offset)
+}
+
+// resumeOffset returns where a stale consumer continues, or Undecided. Offsets up to lastValid are valid.
+func (g *Guard) resumeOffset(c Consumer, position int64) (resume, lastValid int64) {
 	topic := string(c.Topic)
 	first, end := g.cfg.Span(topic, c.QueueID)
 	reused, known := g.firstReused(topic, c.QueueID, position)
@@ -314,17 +281,11 @@ func (g *Guard) judge(c Consumer, conn *connection, position, offset int64, beyo
 	if ok && !c.Broadcasting && committed <= end {
 		resume = max(committed, first)
 	}
-	switch {
-	case offset <= max(reused, resume):
-		return 0, false
-	case !known:
-		return Undecided, beyond || g.mayBeStale(c, offset)
-	case beyond:
-		return resume, true
-	case g.mayBeStale(c, offset) && conn.lookups[c.queue()].attribute(c, offset, resume, g.cfg.Now()):
-		return 0, false
+	lastValid = max(reused, resume)
+	if !known {
+		return Undecided, lastValid
 	}
-	return resume, g.mayBeStale(c, offset)
+	return resume, lastValid
 }
 
 // firstReused returns the first readable offset of a queue whose message was stored behind a position. While that is

@@ -171,7 +171,7 @@ func TestStaleCommitAfterTheMove(t *testing.T) {
 	for _, step := range []struct {
 		offset int64
 		stale  bool
-	}{{40, true}, {500, true}, {20, false}, {40, false}} {
+	}{{40, true}, {500, true}, {20, true}, {40, true}, {41, false}, {40, false}} {
 		if _, stale := w.Commit(c, step.offset); stale != step.stale {
 			t.Errorf("the commit of %d is stale: %t, want %t", step.offset, stale, step.stale)
 		}
@@ -204,7 +204,6 @@ func TestCommitsOfBufferedLostMessages(t *testing.T) {
 		pulled int64
 		commit int64
 	}{
-		"it has gone back":            {0, 60, 15},
 		"it has passed the old pull":  {0, 60, 41},
 		"it stays at its last pull":   {2 * ReturnTime, 35, 35},
 		"its buffer must be finished": {2 * ReturnTime, 60, 37},
@@ -214,7 +213,7 @@ func TestCommitsOfBufferedLostMessages(t *testing.T) {
 		w.expectRead(lite, 40, 10)
 		w.expectRead(lite, 10, 10)
 		w.expectRead(lite, c.pulled, c.pulled)
-		for _, offset := range []int64{30, 35, 35} {
+		for _, offset := range []int64{30, 35, 15, 35} {
 			if _, stale := w.Commit(lite, offset); !stale {
 				t.Errorf("%s: the commit of %d skips new messages", name, offset)
 			}
@@ -261,6 +260,41 @@ func TestAConsumerWithoutAStoredOffsetDropsNoMessageFromBeforeTheRollback(t *tes
 	w.must(w.commit(t.Context(), command.OffsetsCommit{Offsets: offsets}))
 	if resume, stale := w.Pull(c, 20, 3); !stale || resume != 3 {
 		t.Errorf("its first pull with a commit is stale: %t, and continues at %d, want 3", stale, resume)
+	}
+}
+
+func TestAToolDoesNotInheritTheBufferOfAMember(t *testing.T) {
+	w, lite, tool := newWorld(t), connect(""), connect("")
+	w.restore()
+	w.expectRead(lite, 40, 10)
+	w.pass(time.Second)
+	tool.Sender, tool.MayBePush = PlainPull, true
+	w.expectRead(tool, 10, 10)
+	tool.Sender, tool.MayBePush, tool.ByOperator = Tool, false, true
+	if _, stale := w.Commit(tool, 14); stale {
+		t.Error("the commit is refused")
+	}
+}
+
+func TestAPushConsumerDropsItsQueueOnlyIfACacheCanHoldLostMessages(t *testing.T) {
+	for firstCommit, wantDrop := range map[int64]bool{-1: true, 40: false} {
+		w, successor := newWorld(t), pushing("")
+		w.restore()
+		w.Pull(pushing(""), 40, firstCommit)
+		w.pass(time.Second)
+		key := w.tables.KVNamespace(metadata.RemovedNamespace)["rollback return g t 0 caches"]
+		if wantDrop && key != "1000 40" {
+			t.Errorf("the stored form has changed: %q", key)
+		}
+		if resume, stale := w.Pull(successor, 10, 10); stale != wantDrop || stale && resume != 10 {
+			t.Errorf("after the commit %d, a new connection is moved: %t, to %d", firstCommit, stale, resume)
+		}
+		if _, stale := w.Pull(successor, 10, 10); stale {
+			t.Errorf("after the commit %d, a new connection cannot begin", firstCommit)
+		}
+		if resume, stale := w.Pull(successor, 20, 500); !stale || resume != 10 {
+			t.Errorf("a commit beyond the end is stale: %t, and the consumer continues at %d", stale, resume)
+		}
 	}
 }
 

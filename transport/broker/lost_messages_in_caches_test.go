@@ -30,8 +30,8 @@ func TestAPushConsumerCommitsNothingUntilItHasDroppedItsLostMessages(t *testing.
 				if c.reconnects {
 					s.wantNext(s.plainPull(15), remoting.ResponsePullRetryImmediately, "2")
 					s.wantNext(s.plainPull(2), remoting.ResponseSuccess, "20")
-					// The leader records the return every second.
-					reader := metadata.QueueReader{Group: "g", Topic: "T"}
+					// The leader records the move within a second.
+					reader := metadata.QueueReader{Group: "g", Topic: "T"}.Caches()
 					moved := metadata.Return{Millis: s.svc.Now().UnixMilli(), StaleOffset: 15}
 					must(s.svc.Commit(t.Context(), s.tables.ReturnChanges(reader, moved)...))
 					s = resetScene{s.node, s.dial()}
@@ -59,4 +59,16 @@ func TestAPushConsumerCommitsNothingUntilItHasDroppedItsLostMessages(t *testing.
 			})
 		})
 	}
+}
+
+func TestDroppingLostMessagesDoesNotUndoALaterReset(t *testing.T) {
+	inRolledBackScene(t, func(t *testing.T, s resetScene) {
+		s.wantNext(s.plainPull(15), remoting.ResponsePullRetryImmediately, "2")
+		s.wantNext(s.plainPull(2), remoting.ResponseSuccess, "20")
+		s.resetTo(18)
+		s.c.beat("b@1", "g", "T")
+		s.wantNext(s.pushPull(20, 20)(), remoting.ResponsePullOffsetMoved, "18")
+		s.wantNext(s.pushPull(18, 18)(), remoting.ResponseSuccess, "20")
+		s.wantStored("18")
+	})
 }
