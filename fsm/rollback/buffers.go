@@ -6,8 +6,8 @@ import "time"
 // offsets appear in its commits. Finishing such a message also ends the client's entry for the new message with the
 // same offset, so even a later commit can skip new messages.
 
-// buffers reports whether the consumer may still be working on lost messages.
-func (p *progress) buffers(now time.Time) bool { return now.Before(p.buffersUntil) }
+// buffers reports whether the consumer may still be working on lost messages. p may be nil.
+func (p *progress) buffers(now time.Time) bool { return p != nil && now.Before(p.buffersUntil) }
 
 // followsFromPulls reports whether a committed offset refers to messages that the connection has pulled from this log.
 func (p *progress) followsFromPulls(c Consumer, offset int64, now time.Time) bool {
@@ -17,14 +17,11 @@ func (p *progress) followsFromPulls(c Consumer, offset int64, now time.Time) boo
 		return false
 	case !p.buffers(now):
 		return hasCaughtUp || offset != p.doubted
-	case c.ByOperator: // A tool that was not moved back itself has no lost messages.
-		return p.staleCommit == 0 || hasCaughtUp || offset > p.stalePull
-	case p.sender == Push: // It drops the queue at its first pull with a commit.
-		return false
-	case p.sender == PlainPull && hasCaughtUp: // It does not fetch ahead.
+	case c.ByOperator && p.staleCommit == 0: // A tool that was not moved back itself has no lost messages.
 		return true
 	}
-	return offset > p.stalePull
+	fetchesAhead := p.sender != PlainPull && !c.ByOperator
+	return !fetchesAhead && (hasCaughtUp || offset > p.stalePull)
 }
 
 // noteMove notes that a pull at an offset is moved back.

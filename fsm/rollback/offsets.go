@@ -241,7 +241,7 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 	}
 	// The connection's pulls do not vouch for this offset, even if they have followed a reset.
 	if resume, stale = g.judgeAfterReset(c, nil, offset, false); !stale {
-		resume, stale = g.judge(c, conn, position, offset, beyond)
+		resume, stale = g.judge(c, conn, position, offset, beyond || p.buffers(g.cfg.Now()))
 	}
 	if stale && resume != Undecided && p != nil && offset <= p.stalePull {
 		p.doubted = offset
@@ -249,16 +249,16 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 	return resume, stale
 }
 
-// judge decides about an offset that does not follow from the earlier pulls of its connection. beyond is the
-// result of beyondEnd.
-func (g *Guard) judge(c Consumer, conn *connection, position, offset int64, beyond bool) (resume int64, stale bool) {
+// judge decides about an offset that does not follow from the earlier pulls of its connection. suspect says that no
+// lookup and no earlier return can explain the offset, as with an offset beyond the end of the queue.
+func (g *Guard) judge(c Consumer, conn *connection, position, offset int64, suspect bool) (resume int64, stale bool) {
 	resume, lastValid := g.resumeOffset(c, position)
 	switch {
 	case offset <= lastValid:
 		return 0, false
 	case resume == Undecided:
-		return Undecided, beyond || g.mayBeStale(c, offset)
-	case beyond:
+		return Undecided, suspect || g.mayBeStale(c, offset)
+	case suspect:
 		return resume, true
 	case g.mayBeStale(c, offset) && conn.lookups[c.queue()].attribute(c, offset, resume, g.cfg.Now()):
 		return 0, false

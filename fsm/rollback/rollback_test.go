@@ -168,13 +168,33 @@ func TestStaleCommitAfterTheMove(t *testing.T) {
 	w.restore()
 	w.expectRead(c, 40, 10)
 	w.expectRead(c, 10, 10)
+	for _, offset := range []int64{40, 500, 20, 41} {
+		if _, stale := w.Commit(c, offset); !stale {
+			t.Errorf("the commit of %d can skip new messages", offset)
+		}
+	}
+	w.pass(ReturnTime)
 	for _, step := range []struct {
 		offset int64
 		stale  bool
-	}{{40, true}, {500, true}, {20, true}, {40, true}, {41, false}, {40, false}} {
+	}{{40, true}, {20, false}, {40, false}} {
 		if _, stale := w.Commit(c, step.offset); stale != step.stale {
 			t.Errorf("the commit of %d is stale: %t, want %t", step.offset, stale, step.stale)
 		}
+	}
+}
+
+// The consumer group has returned long enough ago for its offsets to be trusted, but this member's move is recent.
+func TestTheBufferOfAMemberOutlastsTheReturnOfItsConsumerGroup(t *testing.T) {
+	w, lite := newWorld(t), connect("")
+	w.restore()
+	w.expectRead(connect(""), 10, 10)
+	w.pass(ReturnTime - time.Minute)
+	w.expectRead(lite, 40, 10)
+	w.expectRead(lite, 10, 10)
+	w.pass(2 * time.Minute)
+	if _, stale := w.Commit(lite, 41); !stale {
+		t.Error("the commit can skip new messages")
 	}
 }
 
@@ -204,7 +224,6 @@ func TestCommitsOfBufferedLostMessages(t *testing.T) {
 		pulled int64
 		commit int64
 	}{
-		"it has passed the old pull":  {0, 60, 41},
 		"it stays at its last pull":   {2 * ReturnTime, 35, 35},
 		"its buffer must be finished": {2 * ReturnTime, 60, 37},
 	} {
@@ -213,7 +232,7 @@ func TestCommitsOfBufferedLostMessages(t *testing.T) {
 		w.expectRead(lite, 40, 10)
 		w.expectRead(lite, 10, 10)
 		w.expectRead(lite, c.pulled, c.pulled)
-		for _, offset := range []int64{30, 35, 15, 35} {
+		for _, offset := range []int64{30, 35, 15, 41, 35} {
 			if _, stale := w.Commit(lite, offset); !stale {
 				t.Errorf("%s: the commit of %d skips new messages", name, offset)
 			}
