@@ -163,3 +163,16 @@ func TestALateMemberIsMovedWhileAResetAwaitsAReminderAfterARecovery(t *testing.T
 		s.wantNext(s.pushPull(15, 6)(), remoting.ResponseSuccess, "20")
 	})
 }
+
+// Its pulls show its kind, so it needs no heartbeat.
+func TestALitePullConsumerChoosesItsOffsetAfterAResetAfterARecovery(t *testing.T) {
+	inRecoveredScene(t, func(t *testing.T, s resetScene) {
+		s.followReset()
+		lite := resetScene{s.node, s.dial()}
+		flags := int32(remoting.PullFlagSubscription | remoting.PullFlagLitePull)
+		s.wantNext(lite.c.pull("g", "T", 0, 11, flags, 0, "commitOffset", "9"), remoting.ResponseSuccess, "20")
+		s.wantStored("5")
+		lite.commit(12)
+		s.wantStored("12")
+	})
+}
