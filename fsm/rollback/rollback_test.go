@@ -332,6 +332,22 @@ func TestTheBufferOutlivesTheConnection(t *testing.T) {
 	}
 }
 
+// The new connection begins at a valid offset, or at a stale offset below that of the first connection.
+func TestANewConnectionInheritsTheHighestStalePull(t *testing.T) {
+	for _, firstPull := range []int64{10, 15} {
+		w, plain := newWorld(t), connect("")
+		w.restore()
+		w.expectRead(connect(""), 40, 10)
+		w.pass(time.Second)
+		plain.Sender = PlainPull
+		w.expectRead(plain, firstPull, 10)
+		w.expectRead(plain, 10, 10)
+		if _, stale := w.Commit(plain, 35); !stale {
+			t.Errorf("after a first pull at %d, the commit skips new messages", firstPull)
+		}
+	}
+}
+
 func TestASearchAllowsOnlyItsResult(t *testing.T) {
 	w, c := newWorld(t), connect("")
 	w.restore()
