@@ -143,9 +143,11 @@ func (r QueueReader) key() string {
 // Caches returns the reader that stands for the members which were moved back and have kept their fetched messages. No
 // host has that name.
 func (r QueueReader) Caches() QueueReader {
-	r.Host = "caches"
+	r.Host = cachesHost
 	return r
 }
+
+const cachesHost = "caches"
 
 // Return describes how a QueueReader came back after the rollback.
 type Return struct {
@@ -188,10 +190,16 @@ func ResetSinceRollbackAt(q GroupQueue, millis int64) command.KVPut {
 	return putPosition(resetKey(q), millis)
 }
 
-// ForgetReturns returns the changes that delete all returns, and the times of the resets.
-func (t *catalog) ForgetReturns() (changes []command.Change) {
+// ForgetReturns returns the changes that delete all returns, and the times of the resets. The records of Caches stay,
+// because a member keeps its lost messages through a further rollback.
+func (t *catalog) ForgetReturns() []command.Change { return t.forgetReturns(false) }
+
+// ForgetCaches returns the changes that delete what ForgetReturns leaves.
+func (t *catalog) ForgetCaches() []command.Change { return t.forgetReturns(true) }
+
+func (t *catalog) forgetReturns(ofCaches bool) (changes []command.Change) {
 	for _, key := range slices.Sorted(maps.Keys(t.own.all(RemovedNamespace))) {
-		if strings.HasPrefix(key, returnPrefix) {
+		if strings.HasPrefix(key, returnPrefix) && strings.HasSuffix(key, " "+cachesHost) == ofCaches {
 			changes = append(changes, command.KVDelete{Namespace: RemovedNamespace, Key: key})
 		}
 	}

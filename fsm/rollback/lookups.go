@@ -102,7 +102,8 @@ func (conn *connection) join(c Consumer, now time.Time) {
 
 // AskedForStored notes that a consumer group asks for its stored offset. If it has none, a lookup follows.
 func (g *Guard) AskedForStored(c Consumer) {
-	if _, has := g.cfg.Tables.ConsumerOffset(string(c.Group), string(c.Topic), c.QueueID); has {
+	g.noteQuery(c)
+	if g.hasStoredOffset(c) {
 		return
 	}
 	g.noteLookup(c.Conn, c.queue(), func(l *lookups) {

@@ -49,6 +49,8 @@ type Consumer struct {
 
 func (c Consumer) queue() queue { return queue{string(c.Topic), c.QueueID} }
 
+func (c Consumer) groupQueue() groupQueue { return groupQueue{string(c.Group), c.queue()} }
+
 // isBuiltin reports whether the consumer group belongs to tools, which read at any offset.
 func (c Consumer) isBuiltin() bool { return slices.Contains(record.BuiltinGroups, string(c.Group)) }
 
@@ -62,6 +64,9 @@ func (c Consumer) readers() []metadata.QueueReader {
 	host.Host = c.Host.String()
 	return []metadata.QueueReader{group, host}
 }
+
+// caches returns the reader that stands for the members which have kept their buffers.
+func (c Consumer) caches() metadata.QueueReader { return c.readers()[0].Caches() }
 
 type queue struct {
 	topic string
@@ -77,6 +82,7 @@ type groupQueue struct {
 type connection struct {
 	queues  map[groupQueue]*progress
 	lookups map[queue]*lookups
+	queries map[groupQueue]bool // the consumers that have asked for their stored offset, until their first pull
 }
 
 // progressOf returns nil for a consumer that was never judged. conn may be nil.
@@ -84,15 +90,15 @@ func (conn *connection) progressOf(c Consumer) *progress {
 	if conn == nil {
 		return nil
 	}
-	return conn.queues[groupQueue{string(c.Group), queue{string(c.Topic), c.QueueID}}]
+	return conn.queues[c.groupQueue()]
 }
 
 // begin returns the progress of a consumer, which it creates at the first call.
 func (conn *connection) begin(c Consumer, now time.Time) *progress {
 	p := conn.progressOf(c)
 	if p == nil {
-		p = &progress{}
-		conn.queues[groupQueue{string(c.Group), c.queue()}] = p
+		p = &progress{host: c.Host}
+		conn.queues[c.groupQueue()] = p
 		conn.join(c, now)
 	}
 	return p
@@ -100,20 +106,23 @@ func (conn *connection) begin(c Consumer, now time.Time) *progress {
 
 // progress is what a connection has shown for one consumer group in one queue.
 type progress struct {
+	host netip.Addr
+
 	valid        bool  // it has pulled at a valid offset, so its later offsets follow from this log
 	broadcasting bool  // its return was noted for its host too
 	suspected    int64 // the offset with which it has raised a suspicion, or 0
 	stalePull    int64 // the offset from which it was moved back, or 0
 	staleCommit  int64 // the stale offset that it may commit until it has consumed something, or 0
 	lastPull     int64 // the offset of its latest valid pull
-	// sender is the kind that the latest valid pull has shown. A consumer that may be a push consumer counts as Push.
-	sender Sender
-	// buffersUntil is set for a consumer that was moved back without dropping the queue. Until then its application may
-	// still be working on lost messages, whose offsets it commits.
-	buffersUntil time.Time
-	hasDropped   bool   // it was told to drop the queue, so it inherits no buffer
-	doubted      int64  // the latest commit that may have been such an offset, or 0
-	revoked      *claim // a lookup that no longer counts for it, until its next pull
+	// The latest valid pull has shown whether the consumer may pull before it has finished its earlier messages, and
+	// whether it then finishes them in the order of their arrival.
+	fetchesAhead, consumesInOrder bool
+	// buffers is set for a consumer that was moved back without dropping the queue. Its application may still be working
+	// on lost messages, whose offsets it commits.
+	buffers    bool
+	beganEmpty bool   // it has just taken the queue or was told to drop the queue, so it inherits no buffer
+	refused    int64  // the latest commit that was refused because of its buffer, or 0
+	revoked    *claim // a lookup that no longer counts for it, until its next pull
 	// followedReset is the time of the last reset after which it has pulled at a valid offset, or 0.
 	followedReset int64
 }
@@ -125,7 +134,11 @@ func (g *Guard) connectionLocked(id <-chan struct{}) *connection {
 	if conn != nil {
 		return conn
 	}
-	conn = &connection{queues: map[groupQueue]*progress{}, lookups: map[queue]*lookups{}}
+	conn = &connection{
+		queues:  map[groupQueue]*progress{},
+		lookups: map[queue]*lookups{},
+		queries: map[groupQueue]bool{},
+	}
 	select {
 	case <-id:
 	default:
@@ -162,11 +175,12 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	conn := g.connectionLocked(c.Conn)
 	p := conn.begin(c, g.cfg.Now())
 	dropsQueue := commit >= 0 // Only a consumer that commits in its pulls can be told to do so.
-	if !p.valid {
-		g.inheritBuffer(c, p)
+	if g.beginsEmpty(c, conn, highest) {
+		p.beganEmpty = true
 	}
+	g.updateBuffer(c, p, position)
 	switch {
-	case dropsQueue && (p.buffers(g.cfg.Now()) || beyond && commit > offset): // Its cache can hold lost messages.
+	case dropsQueue && (p.buffers || beyond && commit > offset): // Its cache can hold lost messages.
 		resume, _ = g.resumeOffset(c, position)
 		stale = true
 	case p.revoked != nil && highest > p.revoked.resume:
@@ -180,13 +194,13 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	if stale && resume == Undecided {
 		return Undecided, true
 	}
-	if _, isStored := g.storedOffset(c); stale && dropsQueue && !isStored {
+	if stale && dropsQueue && !g.hasStoredOffset(c) {
 		first, _ := g.cfg.Span(string(c.Topic), c.QueueID)
 		resume = min(resume, max(commit, first)) // The queue that it drops can hold messages from before the rollback.
 	}
 	p.revoked = nil
 	if c.Sender.seeks() { // A seek counts for one pull.
-		conn.lookups[queue{string(c.Topic), c.QueueID}].seeks = false
+		conn.lookups[c.queue()].seeks = false
 	}
 	if stale {
 		if p.staleCommit == 0 {
@@ -198,10 +212,9 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 		return resume, true
 	}
 	p.lastPull = offset
-	p.sender = c.Sender
-	if c.MayBePush {
-		p.sender = Push
-	}
+	// A push consumer that has committed would also commit in this pull.
+	p.fetchesAhead = c.Sender != PlainPull || c.MayBePush && p.refused == 0
+	p.consumesInOrder = c.Sender == LitePull
 	if !p.valid || c.Broadcasting && !p.broadcasting {
 		p.valid, p.broadcasting = true, c.Broadcasting
 		for _, reader := range c.readers() {
@@ -213,6 +226,11 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 
 func (g *Guard) storedOffset(c Consumer) (int64, bool) {
 	return g.cfg.Tables.ConsumerOffset(string(c.Group), string(c.Topic), c.QueueID)
+}
+
+func (g *Guard) hasStoredOffset(c Consumer) bool {
+	_, isStored := g.storedOffset(c)
+	return isStored
 }
 
 // Commit checks an offset that is committed without a pull. If it is stale, Commit returns where the consumer group
@@ -230,21 +248,28 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 	}
 	conn := g.connectionLocked(c.Conn)
 	p := conn.progressOf(c)
-	if p != nil && p.followsFromPulls(c, offset, g.cfg.Now()) && !beyond {
+	if p == nil && !c.ByOperator && g.inheritedBuffer(c, position) > 0 {
+		p = conn.begin(c, g.cfg.Now())
+	}
+	if p != nil {
+		g.updateBuffer(c, p, position)
+	}
+	if p != nil && g.followsFromPulls(c, p, offset) && !beyond {
 		if resume, stale = g.judgeAfterReset(c, p, offset, false); stale {
 			return resume, true
 		}
 		p.staleCommit = 0
-		p.doubted = 0
-		p.buffersUntil = time.Time{}
+		p.refused = 0
+		p.buffers = false
 		return 0, false
 	}
+	buffers := p != nil && p.buffers
 	// The connection's pulls do not vouch for this offset, even if they have followed a reset.
 	if resume, stale = g.judgeAfterReset(c, nil, offset, false); !stale {
-		resume, stale = g.judge(c, conn, position, offset, beyond || p.buffers(g.cfg.Now()))
+		resume, stale = g.judge(c, conn, position, offset, beyond || buffers)
 	}
-	if stale && resume != Undecided && p != nil && offset <= p.stalePull {
-		p.doubted = offset
+	if stale && resume != Undecided && buffers {
+		p.refused = offset
 	}
 	return resume, stale
 }

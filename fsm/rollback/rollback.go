@@ -128,7 +128,9 @@ func (g *Guard) End(ctx context.Context) error {
 }
 
 func (g *Guard) removeMark(ctx context.Context) error {
-	return commitAll(ctx, slices.Concat(g.cfg.Tables.ForgetRollback(), g.cfg.Tables.ForgetReturns()), g.cfg.Commit)
+	tables := g.cfg.Tables
+	changes := slices.Concat(tables.ForgetRollback(), tables.ForgetReturns(), tables.ForgetCaches())
+	return commitAll(ctx, changes, g.cfg.Commit)
 }
 
 // inTurn runs a change of the tables when no other change is under way.
@@ -180,7 +182,7 @@ func (g *Guard) record(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	if g.outlived(position) {
+	if g.outlived(position) && len(g.HeldBack()) == 0 {
 		return g.removeMark(ctx)
 	}
 	return commitAll(ctx, g.unrecordedReturns(), g.cfg.Commit)

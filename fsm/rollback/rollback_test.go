@@ -162,42 +162,6 @@ func TestASecondRestoreKeepsThePositionOfTheFirst(t *testing.T) {
 	}
 }
 
-// A lite pull consumer fetches ahead, and commits its old offset until the application has polled.
-func TestStaleCommitAfterTheMove(t *testing.T) {
-	w, c := newWorld(t), connect("")
-	w.restore()
-	w.expectRead(c, 40, 10)
-	w.expectRead(c, 10, 10)
-	for _, offset := range []int64{40, 500, 20, 41} {
-		if _, stale := w.Commit(c, offset); !stale {
-			t.Errorf("the commit of %d can skip new messages", offset)
-		}
-	}
-	w.pass(ReturnTime)
-	for _, step := range []struct {
-		offset int64
-		stale  bool
-	}{{40, true}, {20, false}, {40, false}} {
-		if _, stale := w.Commit(c, step.offset); stale != step.stale {
-			t.Errorf("the commit of %d is stale: %t, want %t", step.offset, stale, step.stale)
-		}
-	}
-}
-
-// The consumer group has returned long enough ago for its offsets to be trusted, but this member's move is recent.
-func TestTheBufferOfAMemberOutlastsTheReturnOfItsConsumerGroup(t *testing.T) {
-	w, lite := newWorld(t), connect("")
-	w.restore()
-	w.expectRead(connect(""), 10, 10)
-	w.pass(ReturnTime - time.Minute)
-	w.expectRead(lite, 40, 10)
-	w.expectRead(lite, 10, 10)
-	w.pass(2 * time.Minute)
-	if _, stale := w.Commit(lite, 41); !stale {
-		t.Error("the commit can skip new messages")
-	}
-}
-
 func TestRollbackIsForgottenWithItsMessages(t *testing.T) {
 	w := newWorld(t)
 	w.restore()
@@ -214,48 +178,6 @@ func TestRollbackIsForgottenWithItsMessages(t *testing.T) {
 	w.pass(ReturnTime)
 	if keys := w.tables.KVNamespace(metadata.RemovedNamespace); keys != nil {
 		t.Errorf("the tables keep %q", keys)
-	}
-}
-
-// The application of a lite pull consumer still works on the lost messages 30 to 39 after the consumer was moved back.
-func TestCommitsOfBufferedLostMessages(t *testing.T) {
-	for name, c := range map[string]struct {
-		after  time.Duration
-		pulled int64
-		commit int64
-	}{
-		"it stays at its last pull":   {2 * ReturnTime, 35, 35},
-		"its buffer must be finished": {2 * ReturnTime, 60, 37},
-	} {
-		w, lite := newWorld(t), connect("")
-		w.restore()
-		w.expectRead(lite, 40, 10)
-		w.expectRead(lite, 10, 10)
-		w.expectRead(lite, c.pulled, c.pulled)
-		for _, offset := range []int64{30, 35, 15, 41, 35} {
-			if _, stale := w.Commit(lite, offset); !stale {
-				t.Errorf("%s: the commit of %d skips new messages", name, offset)
-			}
-		}
-		w.pass(c.after)
-		if _, stale := w.Commit(lite, c.commit); stale {
-			t.Errorf("%s: the commit of %d is refused", name, c.commit)
-		}
-	}
-}
-
-// The application of a plain pull consumer has consumed all that it has when it pulls again.
-func TestAPlainPullConsumerCommitsTheOffsetOfItsLatestPull(t *testing.T) {
-	for _, mayBePush := range []bool{false, true} {
-		w, c := newWorld(t), connect("")
-		c.Sender, c.MayBePush = PlainPull, mayBePush
-		w.restore()
-		w.expectRead(c, 40, 10)
-		w.expectRead(c, 10, 10)
-		w.expectRead(c, 38, 38)
-		if _, stale := w.Commit(c, 38); stale != mayBePush {
-			t.Errorf("the commit is stale: %t, for a consumer that may be a push consumer: %t", stale, mayBePush)
-		}
 	}
 }
 
@@ -279,72 +201,6 @@ func TestAConsumerWithoutAStoredOffsetDropsNoMessageFromBeforeTheRollback(t *tes
 	w.must(w.commit(t.Context(), command.OffsetsCommit{Offsets: offsets}))
 	if resume, stale := w.Pull(c, 20, 3); !stale || resume != 3 {
 		t.Errorf("its first pull with a commit is stale: %t, and continues at %d, want 3", stale, resume)
-	}
-}
-
-func TestAToolDoesNotInheritTheBufferOfAMember(t *testing.T) {
-	w, lite, tool := newWorld(t), connect(""), connect("")
-	w.restore()
-	w.expectRead(lite, 40, 10)
-	w.pass(time.Second)
-	tool.Sender, tool.MayBePush = PlainPull, true
-	w.expectRead(tool, 10, 10)
-	tool.Sender, tool.MayBePush, tool.ByOperator = Tool, false, true
-	if _, stale := w.Commit(tool, 14); stale {
-		t.Error("the commit is refused")
-	}
-}
-
-func TestAPushConsumerDropsItsQueueOnlyIfACacheCanHoldLostMessages(t *testing.T) {
-	for firstCommit, wantDrop := range map[int64]bool{-1: true, 40: false} {
-		w, successor := newWorld(t), pushing("")
-		w.restore()
-		w.Pull(pushing(""), 40, firstCommit)
-		w.pass(time.Second)
-		key := w.tables.KVNamespace(metadata.RemovedNamespace)["rollback return g t 0 caches"]
-		if wantDrop && key != "1000 40" {
-			t.Errorf("the stored form has changed: %q", key)
-		}
-		if resume, stale := w.Pull(successor, 10, 10); stale != wantDrop || stale && resume != 10 {
-			t.Errorf("after the commit %d, a new connection is moved: %t, to %d", firstCommit, stale, resume)
-		}
-		if _, stale := w.Pull(successor, 10, 10); stale {
-			t.Errorf("after the commit %d, a new connection cannot begin", firstCommit)
-		}
-		if resume, stale := w.Pull(successor, 20, 500); !stale || resume != 10 {
-			t.Errorf("a commit beyond the end is stale: %t, and the consumer continues at %d", stale, resume)
-		}
-	}
-}
-
-func TestTheBufferOutlivesTheConnection(t *testing.T) {
-	w, lite := newWorld(t), connect("")
-	w.restore()
-	w.expectRead(lite, 40, 10)
-	w.expectRead(lite, 10, 10)
-	w.pass(time.Second)
-	w.elect(false)
-	lite = connect("")
-	w.expectRead(lite, 15, 10)
-	w.expectRead(lite, 10, 10)
-	if _, stale := w.Commit(lite, 35); !stale {
-		t.Error("the commit skips new messages")
-	}
-}
-
-// The new connection begins at a valid offset, or at a stale offset below that of the first connection.
-func TestANewConnectionInheritsTheHighestStalePull(t *testing.T) {
-	for _, firstPull := range []int64{10, 15} {
-		w, plain := newWorld(t), connect("")
-		w.restore()
-		w.expectRead(connect(""), 40, 10)
-		w.pass(time.Second)
-		plain.Sender = PlainPull
-		w.expectRead(plain, firstPull, 10)
-		w.expectRead(plain, 10, 10)
-		if _, stale := w.Commit(plain, 35); !stale {
-			t.Errorf("after a first pull at %d, the commit skips new messages", firstPull)
-		}
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"raftmq/transport/api"
 )
 
-// rollbackStatus fills in the rollback mark, and the consumers that have raised a suspicion.
+// rollbackStatus fills in the rollback mark, and the consumers that have raised a suspicion or cannot commit.
 func (o *Service) rollbackStatus(s *api.NodeStatus) {
 	guard := o.cfg.Messaging.Rollback
 	if position, marked := guard.Position(); marked && position != metadata.RollbackPending {
@@ -20,6 +20,16 @@ func (o *Service) rollbackStatus(s *api.NodeStatus) {
 		problem := api.GroupProblem{Group: suspicion.Group, Problem: suspicionText(suspicion)}
 		s.GroupProblems = append(s.GroupProblems, problem)
 	}
+	for _, held := range guard.HeldBack() {
+		s.GroupProblems = append(s.GroupProblems, api.GroupProblem{Group: held.Group, Problem: heldBackText(held)})
+	}
+}
+
+func heldBackText(h rollback.HeldBack) string {
+	return fmt.Sprintf("its consumer at %s may still have messages that were lost in a restore or a recovery, so its "+
+		"commits in queue %d of %s are refused until it has passed offset %d. To end this earlier, restart the "+
+		"consumer's process: see docs/operations/restore.md#consumers-that-have-lost-messages",
+		h.Host, h.QueueID, h.Topic, h.StalePull)
 }
 
 func suspicionText(s rollback.Suspicion) string {
