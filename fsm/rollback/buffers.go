@@ -27,7 +27,7 @@ func (g *Guard) noteMove(c Consumer, p *progress, offset int64, dropsQueue bool)
 	}
 }
 
-// noteQuery notes that a consumer asks for its stored offset, if the response can spare it the buffer of another member.
+// noteQuery notes that a consumer asks for its stored offset, which can spare it the buffer of another member.
 func (g *Guard) noteQuery(c Consumer) {
 	if _, kept := g.cfg.Tables.ReturnOf(c.caches()); !kept {
 		return

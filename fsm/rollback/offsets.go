@@ -117,8 +117,8 @@ type progress struct {
 	// The latest valid pull has shown whether the consumer may pull before it has finished its earlier messages, and
 	// whether it then finishes them in the order of their arrival.
 	fetchesAhead, consumesInOrder bool
-	// buffers is set for a consumer that was moved back without dropping the queue. Its application may still be working
-	// on lost messages, whose offsets it commits.
+	// buffers is set for a consumer that was moved back without dropping the queue. Its application may still be
+	// working on lost messages, whose offsets it commits.
 	buffers    bool
 	beganEmpty bool   // it has just taken the queue or was told to drop the queue, so it inherits no buffer
 	refused    int64  // the latest commit that was refused because of its buffer, or 0
