@@ -42,6 +42,7 @@ type pull struct {
 	// checksTags is true for a client that says in its pull that it has a tag filter, and checks tags itself.
 	checksTags      bool
 	expressionBytes int
+	suggestsMaster  bool // the response names the broker id 0, whichever node leads
 
 	resp    remoting.Command
 	ext     [4]remoting.Field
@@ -279,7 +280,7 @@ func (p *pull) head() *remoting.Command {
 // number. When it has caught up, it is sent back. Answers about the ends of a queue send it to the leader.
 func (p *pull) suggestedBroker() int64 {
 	b, status := p.b, p.Result.Status
-	if b.Failover.WayIn(p.r.Conn) == failover.Gateway { // A gateway's routes name no replica.
+	if p.suggestsMaster || b.Failover.WayIn(p.r.Conn) == failover.Gateway { // A gateway's routes name no replica.
 		return 0
 	}
 	if p.Outcome == messaging.Released {

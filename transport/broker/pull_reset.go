@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"math/rand/v2"
 	"time"
 
 	"raftmq/fsm/command"
@@ -38,9 +39,12 @@ func (p *pull) resetCode() int32 {
 	return remoting.ResponsePullOffsetMoved
 }
 
-// deferToLeader ends the pull after a pause, and names the leader.
+// deferToLeader ends the pull after a pause, and names the leader. An outdated route has the leader under its own
+// broker id, and a current route has it under 0. For an id that its route lacks, a Java client takes the next id, which
+// may be this follower's again. The follower does not know the client's route, so it names both ids by chance.
 func (p *pull) deferToLeader(pause time.Duration) {
 	p.Outcome = messaging.Released
+	p.suggestsMaster = rand.IntN(2) == 0
 	later := func() {
 		p.b.sleep(pause)
 		p.answer(nil)
