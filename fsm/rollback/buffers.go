@@ -2,16 +2,44 @@ package rollback
 
 import (
 	"cmp"
+	"context"
 	"net/netip"
 	"slices"
+	"time"
+
+	"raftmq/fsm/metadata"
 )
 
 // A consumer that is moved back without dropping its queue still works on the lost messages that it has fetched. Their
 // offsets appear in its commits. Finishing such a message also ends the client's entry for the new message with the
 // same offset, so even a later commit can skip new messages. All these messages are below its stale pull.
 
+// recordLimit is how long a pull waits for the record of its move.
+const recordLimit = time.Second
+
+// lacksRecord reports whether the tables have yet to learn of a buffer that reaches up to a stale pull. The move must
+// wait for that record, because no later request of the consumer shows how far its lost messages reach.
+func (g *Guard) lacksRecord(c Consumer, stalePull int64) bool {
+	_, marked := g.Position()
+	r, _ := g.cfg.Tables.ReturnOf(c.caches())
+	return marked && !c.Broadcasting && r.StaleOffset < stalePull
+}
+
+// recordBuffer fails on a follower.
+func (g *Guard) recordBuffer(c Consumer, stalePull int64) error {
+	ctx, cancel := context.WithTimeout(context.Background(), recordLimit)
+	defer cancel()
+	return g.inTurn(ctx, func(ctx context.Context) error {
+		if !g.lacksRecord(c, stalePull) {
+			return nil
+		}
+		r := metadata.Return{Millis: g.cfg.Now().UnixMilli(), StaleOffset: stalePull}
+		return g.cfg.Commit(ctx, g.cfg.Tables.ReturnChanges(c.caches(), r)...)
+	})
+}
+
 // noteMove notes that a pull at an offset is moved back.
-func (g *Guard) noteMove(c Consumer, p *progress, offset int64, dropsQueue bool) {
+func (p *progress) noteMove(offset int64, dropsQueue bool) {
 	p.staleCommit = offset
 	p.refused = 0
 	if p.buffers {
@@ -20,11 +48,7 @@ func (g *Guard) noteMove(c Consumer, p *progress, offset int64, dropsQueue bool)
 	}
 	p.stalePull = offset
 	p.buffers = !dropsQueue
-	if dropsQueue {
-		p.beganEmpty = true
-	} else if !c.Broadcasting {
-		g.returns[c.caches()] = max(g.returns[c.caches()], offset)
-	}
+	p.beganEmpty = p.beganEmpty || dropsQueue
 }
 
 // noteQuery notes that a consumer asks for its stored offset, which can spare it the buffer of another member.
@@ -102,7 +126,7 @@ func (g *Guard) followsFromPulls(c Consumer, p *progress, offset int64) bool {
 	return hasAdvanced || hasCaughtUp
 }
 
-// HeldBack is a consumer whose commits are refused because it may have lost messages in its buffer.
+// HeldBack is a consumer that cannot raise its stored offset, because it may have lost messages in its buffer.
 type HeldBack struct {
 	Group, Topic string
 	QueueID      int32
@@ -120,10 +144,10 @@ func (g *Guard) HeldBack() (held []HeldBack) {
 	defer g.mu.Unlock()
 	for _, conn := range g.conns {
 		for q, p := range conn.queues {
-			if !p.buffers {
+			if !p.buffers || p.ownOffsets {
 				continue
 			}
-			if stored, _ := g.cfg.Tables.ConsumerOffset(q.group, q.topic, q.id); stored < min(p.refused, p.stalePull) {
+			if stored, _ := g.cfg.Tables.ConsumerOffset(q.group, q.topic, q.id); stored < p.stalePull {
 				held = append(held, HeldBack{q.group, q.topic, q.id, p.host, p.stalePull})
 			}
 		}

@@ -1,6 +1,8 @@
 package rollback
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -112,6 +114,12 @@ func TestAConsumerThatBeginsAtItsStoredOffsetInheritsNoBuffer(t *testing.T) {
 		t.Error("a new push consumer must drop its queue")
 	}
 
+	paused := connect("")
+	w.AskedForStored(paused)
+	w.expectAccepted(paused, 10)
+	w.expectRead(paused, 10, 10)
+	w.expectAccepted(paused, 15)
+
 	// The application of a running consumer asks for the stored offset.
 	w.AskedForStored(lite)
 	w.expectRead(lite, 10, 10)
@@ -121,6 +129,25 @@ func TestAConsumerThatBeginsAtItsStoredOffsetInheritsNoBuffer(t *testing.T) {
 	w.expectRead(reconnected, 70, 70)
 	w.expectRead(reconnected, 10, 10)
 	w.expectRefused(reconnected, 35)
+	committing := connect("")
+	w.AskedForStored(committing)
+	w.expectRefused(committing, 30)
+	w.expectRead(committing, 10, 10)
+	w.expectRefused(committing, 35)
+}
+
+func TestAConsumerIsMovedBackOnlyOnceItsBufferIsRecorded(t *testing.T) {
+	w, lite := newWorld(t), connect("")
+	w.restore()
+	w.cfg.Commit = func(context.Context, ...command.Change) error { return errors.New("this node does not lead") }
+	w.expectRead(lite, 40, Undecided)
+	w.expectRead(connect("192.0.2.1"), 40, 10) // A broadcasting consumer commits nothing.
+
+	w.elect(false)
+	w.expectRead(connect(""), 40, 10)
+	w.elect(false)
+	w.expectRead(lite, 10, 10)
+	w.expectRefused(lite, 20, 30)
 }
 
 func TestTheBufferOutlivesASecondRollback(t *testing.T) {
@@ -137,7 +164,7 @@ func TestTheBufferOutlivesASecondRollback(t *testing.T) {
 	}
 }
 
-func TestAConsumerIsReportedAndKeepsTheMarkWhileItsCommitsAreRefused(t *testing.T) {
+func TestAConsumerIsReportedAndKeepsTheMarkWhileItMayHaveLostMessages(t *testing.T) {
 	w, lite := withLostMessages(t)
 	expectHeld := func(want ...HeldBack) {
 		t.Helper()
@@ -145,20 +172,38 @@ func TestAConsumerIsReportedAndKeepsTheMarkWhileItsCommitsAreRefused(t *testing.
 			t.Errorf("held back: %+v, want %+v", got, want)
 		}
 	}
-	expectHeld()
-	w.expectRefused(lite, 35)
+	expectMark := func(want bool) {
+		t.Helper()
+		if _, marked := w.Position(); marked != want {
+			t.Errorf("marked: %t, want %t", marked, want)
+		}
+	}
+	held := HeldBack{Group: "g", Topic: "t", StalePull: 40}
+	expectHeld(held) // Its application is blocked, so it has committed nothing yet.
 	other := connect("")
 	w.expectRefused(other, 30)
 	w.low = 11
 	w.pass(2 * ReturnTime)
-	expectHeld(HeldBack{Group: "g", Topic: "t", StalePull: 40})
+	expectHeld(held)
+
+	w.Closed(lite.Conn)
 	w.Closed(other.Conn)
-	w.storeOffset(35) // Another member has taken the queue.
+	follower := connect("")
+	follower.Forwarded = true
+	w.expectRefused(follower, 55)
+	broadcaster := connect("192.0.2.1")
+	w.expectRead(broadcaster, 40, 11)
+	w.expectRead(broadcaster, 11, 11)
+	expectHeld()
+	w.pass(ReturnTime - time.Second)
+	expectMark(true)
+
+	w.expectRefused(lite, 35)
+	expectHeld(held)
+	w.storeOffset(40) // Another member has taken the queue.
 	expectHeld()
 	w.pass(time.Second)
-	if _, marked := w.Position(); marked {
-		t.Error("the mark stays")
-	}
+	expectMark(false)
 }
 
 // The consumer group has returned long enough ago for its offsets to be trusted, but this member's move is recent.

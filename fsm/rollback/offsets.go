@@ -42,6 +42,8 @@ type Consumer struct {
 	ByOperator bool
 	// MayBePush says that a PlainPull may be a push consumer whose heartbeat has not arrived yet.
 	MayBePush bool
+	// Forwarded says that a follower has passed the commit on, so that Conn is not the consumer's own connection.
+	Forwarded bool
 	// Heartbeats knows the connection by ConnID.
 	Heartbeats Heartbeats
 	ConnID     uint64
@@ -106,7 +108,8 @@ func (conn *connection) begin(c Consumer, now time.Time) *progress {
 
 // progress is what a connection has shown for one consumer group in one queue.
 type progress struct {
-	host netip.Addr
+	host       netip.Addr
+	ownOffsets bool // its latest pull was that of a broadcasting consumer
 
 	valid        bool  // it has pulled at a valid offset, so its later offsets follow from this log
 	broadcasting bool  // its return was noted for its host too
@@ -154,9 +157,12 @@ func (g *Guard) Closed(conn <-chan struct{}) {
 	delete(g.conns, conn)
 }
 
-// Undecided is returned for a stale offset instead of the place to continue, while the verdict needs the bucket. The
-// consumer then gets nothing, commits nothing, and asks again.
+// Undecided is returned for a stale offset instead of the place to continue, while the verdict needs the bucket or the
+// leader. The consumer then gets nothing, commits nothing, and asks again.
 const Undecided = -1
+
+// unrecorded is returned instead of the place to continue, if the move needs recordBuffer first.
+const unrecorded = -2
 
 // Pull checks the offset of a pull, and the offset that the pull commits, which is negative if there is none. If one of
 // them is stale, Pull returns where the consumer must continue. The queue and the consumer group must exist.
@@ -164,6 +170,17 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	if !g.Active() || c.isBuiltin() {
 		return 0, false
 	}
+	resume, stale = g.judgePull(c, offset, commit)
+	if resume == unrecorded && g.recordBuffer(c, offset) == nil {
+		resume, stale = g.judgePull(c, offset, commit)
+	}
+	if resume == unrecorded {
+		return Undecided, true
+	}
+	return resume, stale
+}
+
+func (g *Guard) judgePull(c Consumer, offset, commit int64) (resume int64, stale bool) {
 	highest := max(offset, commit)
 	beyond := g.beyondEnd(c, highest)
 	g.mu.Lock()
@@ -174,9 +191,11 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	}
 	conn := g.connectionLocked(c.Conn)
 	p := conn.begin(c, g.cfg.Now())
+	p.ownOffsets = c.Broadcasting
 	dropsQueue := commit >= 0 // Only a consumer that commits in its pulls can be told to do so.
 	if g.beginsEmpty(c, conn, highest) {
 		p.beganEmpty = true
+		p.buffers = p.refused > 0 // It has inherited a buffer if a commit came first.
 	}
 	g.updateBuffer(c, p, position)
 	switch {
@@ -194,6 +213,9 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	if stale && resume == Undecided {
 		return Undecided, true
 	}
+	if stale && !dropsQueue && g.lacksRecord(c, offset) {
+		return unrecorded, true
+	}
 	if stale && dropsQueue && !g.hasStoredOffset(c) {
 		first, _ := g.cfg.Span(string(c.Topic), c.QueueID)
 		resume = min(resume, max(commit, first)) // The queue that it drops can hold messages from before the rollback.
@@ -208,7 +230,7 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 				"consumer-group", string(c.Group), "topic", string(c.Topic), "queue", c.QueueID, "from", offset,
 				"to", resume)
 		}
-		g.noteMove(c, p, offset, dropsQueue)
+		p.noteMove(offset, dropsQueue)
 		return resume, true
 	}
 	p.lastPull = offset
@@ -248,11 +270,13 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 	}
 	conn := g.connectionLocked(c.Conn)
 	p := conn.progressOf(c)
-	if p == nil && !c.ByOperator && g.inheritedBuffer(c, position) > 0 {
+	buffers := p == nil && !c.ByOperator && g.inheritedBuffer(c, position) > 0
+	if buffers && !c.Forwarded {
 		p = conn.begin(c, g.cfg.Now())
 	}
 	if p != nil {
 		g.updateBuffer(c, p, position)
+		buffers = p.buffers
 	}
 	if p != nil && g.followsFromPulls(c, p, offset) && !beyond {
 		if resume, stale = g.judgeAfterReset(c, p, offset, false); stale {
@@ -263,12 +287,11 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 		p.buffers = false
 		return 0, false
 	}
-	buffers := p != nil && p.buffers
 	// The connection's pulls do not vouch for this offset, even if they have followed a reset.
 	if resume, stale = g.judgeAfterReset(c, nil, offset, false); !stale {
 		resume, stale = g.judge(c, conn, position, offset, beyond || buffers)
 	}
-	if stale && resume != Undecided && buffers {
+	if stale && resume != Undecided && p != nil && buffers {
 		p.refused = offset
 	}
 	return resume, stale

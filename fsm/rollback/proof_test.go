@@ -35,6 +35,7 @@ func TestALateProofUndoesStaleCommits(t *testing.T) {
 	keys["rollback doubted from"] = "10"
 	w.expectKeys(keys)
 	w.expectRead(connect(""), 60, 10)
+	keys["rollback return g t 0 caches"] = "1000 60"
 
 	w.elect(false)
 	w.pass(time.Second)

@@ -56,7 +56,7 @@ type Guard struct {
 	start atomic.Pointer[moment] // nil unless this node is the first leader, and the start was within ReturnTime
 
 	turn   chan struct{} // is full during a change of the tables
-	passed *moment       // guarded by turn: when retention was first seen beyond a position
+	passed *moment       // used by Run: when retention was first seen beyond a position
 
 	mu         sync.Mutex // guards what follows
 	conns      map[<-chan struct{}]*connection
@@ -157,6 +157,7 @@ func commitAll(ctx context.Context, changes []command.Change, commit command.Com
 func (g *Guard) Run(ctx context.Context) {
 	defer g.forgetSuspicions()
 	defer g.start.Store(nil)
+	g.passed = nil // Another leader may have held a consumer back since.
 	tick := time.NewTicker(recordEvery)
 	defer tick.Stop()
 	for {
@@ -182,19 +183,20 @@ func (g *Guard) record(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	if g.outlived(position) && len(g.HeldBack()) == 0 {
+	if g.outlived(position) {
 		return g.removeMark(ctx)
 	}
 	return commitAll(ctx, g.unrecordedReturns(), g.cfg.Commit)
 }
 
 // outlived reports whether retention passed the position of a rollback at least ReturnTime ago. After the restore of
-// an old backup, retention may pass it before the consumers have returned.
+// an old backup, retention may pass it before the consumers have returned. The time begins again while a consumer is
+// held back, so that a lost connection does not end the mark.
 func (g *Guard) outlived(position int64) bool {
 	if low, _ := g.cfg.Log.LogRange(); g.cfg.Tables.Tier().Begin(low) <= position {
 		return false
 	}
-	if g.passed == nil || g.passed.position != position {
+	if g.passed == nil || g.passed.position != position || len(g.HeldBack()) > 0 {
 		g.passed = &moment{position: position, at: g.cfg.Now()}
 	}
 	return g.cfg.Now().Sub(g.passed.at) >= ReturnTime

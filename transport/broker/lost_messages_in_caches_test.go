@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"maps"
 	"testing"
 
 	"raftmq/fsm/metadata"
@@ -30,10 +31,6 @@ func TestAPushConsumerCommitsNothingUntilItHasDroppedItsLostMessages(t *testing.
 				if c.reconnects {
 					s.wantNext(s.plainPull(15), remoting.ResponsePullRetryImmediately, "2")
 					s.wantNext(s.plainPull(2), remoting.ResponseSuccess, "20")
-					// The leader records the move within a second.
-					reader := metadata.QueueReader{Group: "g", Topic: "T"}.Caches()
-					moved := metadata.Return{Millis: s.svc.Now().UnixMilli(), StaleOffset: 15}
-					must(s.svc.Commit(t.Context(), s.tables.ReturnChanges(reader, moved)...))
 					s = resetScene{s.node, s.dial()}
 				}
 				if c.beatsFirst {
@@ -70,5 +67,21 @@ func TestDroppingLostMessagesDoesNotUndoALaterReset(t *testing.T) {
 		s.wantNext(s.pushPull(20, 20)(), remoting.ResponsePullOffsetMoved, "18")
 		s.wantNext(s.pushPull(18, 18)(), remoting.ResponseSuccess, "20")
 		s.wantStored("18")
+	})
+}
+
+// The client's route may have the leader under its own broker id, which is 2, or only under 0.
+func TestAFollowerLeavesTheMoveOfAConsumerWithACacheToTheLeader(t *testing.T) {
+	inRolledBackScene(t, func(t *testing.T, s resetScene) {
+		s.raft.Follow(2, testOther)
+		suggested := map[int64]bool{}
+		for range 64 {
+			response := s.plainPull(15)
+			s.wantNext(response, remoting.ResponsePullRetryImmediately, "15")
+			suggested[pullResponse(t, response).SuggestWhichBrokerID] = true
+		}
+		if want := map[int64]bool{0: true, 2: true}; !maps.Equal(suggested, want) {
+			t.Errorf("the responses name the broker ids %v, want %v", suggested, want)
+		}
 	})
 }

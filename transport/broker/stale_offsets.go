@@ -64,6 +64,7 @@ func (b *Broker) committer(conn *transport.Conn, cmd *remoting.Command, queueID 
 		c.Sender = rollback.Tool
 	}
 	c.ByOperator = b.isTool(c, cmd)
+	c.Forwarded = leader.Forwarded(cmd)
 	return c
 }
 
@@ -109,7 +110,8 @@ func (b *Broker) checkCommit(c rollback.Consumer, offset int64) error {
 		"consumer group stays at offset %d; to skip messages, use raftmq group reset", offset, resume)
 }
 
-// awaitVerdict ends a pull whose offset cannot be judged without the bucket. The consumer repeats the same pull.
+// awaitVerdict ends a pull whose offset cannot be judged without the bucket or the leader. The consumer repeats
+// the same pull.
 func (p *pull) awaitVerdict() {
 	p.Keep()
 	span := p.b.svc.Span(string(p.Topic), p.QueueID)

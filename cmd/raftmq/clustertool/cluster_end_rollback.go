@@ -25,8 +25,9 @@ back. It then moves back each consumer that may have an offset of lost messages.
 status" shows the mark, which ends by itself when retention has deleted the older messages.
 
 This command ends the mark now, and dismisses the reports of suspected rollbacks. Use it when all
-consumers have returned, or when no message was lost. A consumer that returns later with an offset
-of lost messages skips new messages.`,
+consumers have returned and the status names no consumer that may still have lost messages, or when
+no message was lost. Such a consumer can otherwise skip new messages, and so does a consumer that
+returns later with an offset of lost messages.`,
 		Example: "  raftmq cluster end-rollback",
 		Args:    cobra.NoArgs,
 	}, cli.NeedLeader, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
@@ -44,7 +45,7 @@ of lost messages skips new messages.`,
 	group.register(cmd, "`name` of the broker group, if there are several")
 	return flags.ConfirmFirst(cmd, func(context.Context, *adminclient.Client, []string) (cli.Question, error) {
 		return cli.Question{
-			Loss:   []string{"A consumer that still has an offset of lost messages would skip new messages."},
+			Loss:   []string{"A consumer that still has lost messages or their offsets can skip new messages."},
 			Action: "Stop checking the offsets of consumers",
 		}, nil
 	})
