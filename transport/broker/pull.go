@@ -80,6 +80,7 @@ func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 	p.r, p.java, p.signer = r, cmd.Language == remoting.LanguageJava, auth.SignerOf(r.Conn)
 	p.repeated, p.told = r.Conn.Repeats(cmd), nil
 	p.language = cmd.Language
+	p.suggestsMaster = false
 	h := &p.h
 	if err := h.Decode(cmd); err != nil {
 		p.answer(err)

@@ -118,3 +118,23 @@ func TestSuggestOff(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 }
+
+func TestADeferredPullSendsNoOtherConsumerGroupToTheLeader(t *testing.T) {
+	inResetScene(t, func(t *testing.T, s resetScene) {
+		home := command.DefaultGroup("home")
+		home.BrokerID = 1
+		must(s.tables.PutGroup(command.GroupPut{Group: home}))
+		commitOffsets(s.node, "g", "T", 15)
+		s.c.beat("a@1", "g", "T")
+		s.resetTo(2)
+		s.raft.Follow(2, testOther)
+		for range 32 {
+			s.wantNext(s.pushPull(15, 15)(), remoting.ResponsePullRetryImmediately, "15")
+			if id := pullResponse(t, s.c.pull("home", "T", 0, 0, flagCarried, 0)).SuggestWhichBrokerID; id != 1 {
+				t.Fatalf("another consumer group is sent to the broker id %d", id)
+			}
+		}
+	}, func(o *nodeOptions) {
+		o.config = func(c *testConfig) { c.SlaveReadEnable, c.replicas = true, func() []int64 { return []int64{1} } }
+	})
+}
