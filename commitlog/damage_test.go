@@ -494,3 +494,17 @@ func TestShortBehindThePoint(t *testing.T) { // F39
 		})
 	}
 }
+
+func TestMissingBytesAreDamageUnlessTheirSegmentIsDeleted(t *testing.T) {
+	l := openLog(t, testConfig(t.TempDir()))
+	apply(t, l, 1, "T", 0, records("T", 0, 1, 1000, 0, 0), 1)
+	kept := l.MaxOffset()
+	apply(t, l, 2, "T", 0, records("T", 0, 1, 1000, 1, 0), 1)
+	if err := l.log.Truncate(kept); err != nil {
+		t.Fatal(err)
+	}
+	var damage *DamageError
+	if err := l.Verify(0); !errors.As(err, &damage) || damage.Damages[0].From != kept {
+		t.Errorf("the log lacks its bytes from %d on, and the check has the result %v", kept, err)
+	}
+}
