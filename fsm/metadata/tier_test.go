@@ -201,3 +201,17 @@ func TestASegmentThatMovesToTheBucketCountsNoDeletedBytes(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOffloadForgetsATopicWhoseTieredMessagesHaveExpired(t *testing.T) {
+	tables := tieredTables(t)
+	cut := []byte(`{"cuts":{"T":{"version":1,"firsts":[10],"millis":1000}},"millis":7}`)
+	ends := queueEnds{next: map[int32]int64{0: 10}}
+	r, err := tables.Apply(command.Command{Kind: command.KindTopicsCut, Payload: cut}, ends)
+	if err := errors.Join(r.Err, err); err != nil {
+		t.Fatal(err)
+	}
+	mustOffload(t, tables, 1, nil, nil)
+	if topics := tables.Tier().Topics; len(topics) != 0 {
+		t.Errorf("the tier has the topics %+v", topics)
+	}
+}
