@@ -93,6 +93,19 @@ func TestAQueueWithAGapIsNotOffloaded(t *testing.T) {
 	}
 }
 
+func TestAViewMayEndAtAnyByteOfARecord(t *testing.T) {
+	h := newHistory(t, segmentSize)
+	first, second := soleRecord(5), soleRecord(6)
+	for cut := range len(second) {
+		w := newWriter(&Offloader{Tables: h.Tables}, 0, command.Terms{})
+		w.index.segment.Generation = "c"
+		used, _, err := w.addRecords(t.Context(), slices.Clip(slices.Concat(first, second[:cut])))
+		if used != len(first) || err != nil {
+			t.Errorf("with %d bytes of the second record, %d bytes are used, and the result is %v", cut, used, err)
+		}
+	}
+}
+
 // sizedRecord returns a record of queue 0 of a topic with exactly so many bytes.
 func sizedRecord(topic string, offset int64, size int) []byte {
 	m := record.Message{Topic: []byte(topic), QueueOffset: offset, BornHost: anyHost, StoreHost: anyHost}
