@@ -300,3 +300,36 @@ func TestANewConnectionInheritsTheHighestStalePull(t *testing.T) {
 		}
 	}
 }
+
+func TestAForwardedCommitCountsOnceTheConsumerGroupHasPassedTheBuffer(t *testing.T) {
+	w, _ := withLostMessages(t)
+	follower := connect("")
+	follower.Forwarded = true
+	w.expectRefused(follower, 55)
+	w.storeOffset(40)
+	w.expectAccepted(follower, 55)
+}
+
+// The names in a query are not checked, so they must not fill the memory.
+func TestAQueryLeavesNoTraceWithoutABuffer(t *testing.T) {
+	w, _ := withLostMessages(t)
+	c := connect("")
+	c.Topic = []byte("another")
+	w.AskedForStored(c)
+	if conn := w.conns[c.Conn]; conn != nil && len(conn.queries) > 0 {
+		t.Errorf("the connection keeps %v", conn.queries)
+	}
+}
+
+func TestAConsumerIsReportedAmongTheCleanQueuesOfItsConnection(t *testing.T) {
+	w, lite := withLostMessages(t)
+	for id := range int32(50) {
+		lite.QueueID = id + 1
+		w.expectRead(lite, 10, 10)
+	}
+	for range 10 { // The order of a map changes.
+		if got := w.HeldBack(); len(got) != 1 {
+			t.Fatalf("held back: %+v", got)
+		}
+	}
+}
