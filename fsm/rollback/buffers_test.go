@@ -311,7 +311,7 @@ func TestAForwardedCommitCountsOnceTheConsumerGroupHasPassedTheBuffer(t *testing
 }
 
 // The names in a query are not checked, so they must not fill the memory.
-func TestAQueryLeavesNoTraceWithoutABuffer(t *testing.T) {
+func TestAQueryIsNotKeptWithoutABuffer(t *testing.T) {
 	w, _ := withLostMessages(t)
 	c := connect("")
 	c.Topic = []byte("another")
