@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"raftmq/commitlog/mappedfile"
 )
@@ -47,12 +48,18 @@ type meter struct {
 	mu    sync.Mutex
 	known bool
 	extent
+	// newest is the physical offset of the last record that was written since the start.
+	newest atomic.Int64
 }
 
-// wrote counts units that begin at an offset. made says that they are the queue's first.
-func (m *meter) wrote(units Units, first int64, made bool) {
+// publish counts units that begin at an offset, and makes them readable. made says that they are the queue's first.
+// Both happen under the meter's lock, so that every counted unit can be read.
+func (q *Queue) publish(units Units, first int64, made bool) {
+	m := &q.meter
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.newest.Store(units.At(units.Len() - 1).PhyOffset)
+	q.max.Store(first + int64(units.Len()))
 	if made {
 		m.known, m.extent = true, extent{first: first, end: first}
 	}
@@ -74,15 +81,46 @@ func recordSize(u Unit) int64 {
 // Bytes returns how many bytes of the log the queue's records take. After a start, the size of a long queue is an
 // estimate until Measure has ended.
 func (q *Queue) Bytes() (bytes int64, exact bool, err error) {
+	size, err := q.size()
+	return size.Bytes, size.Exact, err
+}
+
+// Size is what Bytes returns, for the units below End.
+type Size struct {
+	End, Bytes int64
+	Exact      bool
+}
+
+func (e *extent) size() Size { return Size{End: e.end, Bytes: e.bytes, Exact: e.estimates == 0} }
+
+// SizeBelow leaves out the records that begin at or after a physical offset. It reads their units, so that offset
+// should be an end that the log has had a moment ago. It must not be below the end of the log at the start.
+func (q *Queue) SizeBelow(position int64) (size Size, err error) {
+	defer mappedfile.CatchFault(mappedfile.ArmFault(), &err)
+	if size, err = q.size(); err != nil || q.meter.newest.Load() < position {
+		return size, err
+	}
+	for size.End > q.Min() {
+		u, err := q.At(size.End - 1)
+		if err != nil || u.PhyOffset < position {
+			return size, err
+		}
+		size.End--
+		size.Bytes -= recordSize(u)
+	}
+	return size, nil
+}
+
+func (q *Queue) size() (Size, error) {
 	m, from, end := &q.meter, q.Min(), q.Max()
 	if from >= end {
-		return 0, true, nil
+		return Size{End: end, Exact: true}, nil
 	}
 	m.mu.Lock()
 	old := m.extent
 	if m.known && old.first == from && old.end >= end {
 		m.mu.Unlock()
-		return old.bytes, old.estimates == 0, nil
+		return old.size(), nil
 	}
 	old.pieces = slices.Clone(old.pieces)
 	m.mu.Unlock()
@@ -91,18 +129,18 @@ func (q *Queue) Bytes() (bytes int64, exact bool, err error) {
 	for _, p := range old.pieces {
 		if p.first >= from {
 			if err := q.extend(&e, p.first); err != nil {
-				return 0, false, err
+				return Size{End: end}, err
 			}
 			e.add(p)
 		}
 	}
 	if err := q.extend(&e, end); err != nil {
-		return 0, false, err
+		return Size{End: end}, err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.known, m.extent = true, e
-	return e.bytes, e.estimates == 0, nil
+	return e.size(), nil
 }
 
 // extend reads the units from the end of an extent up to an offset, or a sample of them.

@@ -37,6 +37,26 @@ func TestBytesFollowWritesTrimsAndRestarts(t *testing.T) {
 	}
 }
 
+func TestSizeBelowLeavesOutLaterRecords(t *testing.T) {
+	w := newWorld(t)
+	for range 100 {
+		w.add("T", 0, 0)
+		w.add("U", 0, 0)
+	}
+	w.write()
+	q, want := w.set.QueueOf("T", 0), Size{Exact: true}
+	for _, u := range w.want["T/0"] {
+		if got, err := q.SizeBelow(u.PhyOffset); got != want || err != nil {
+			t.Fatalf("below the record at %d: %+v, want %+v: %v", u.PhyOffset, got, want, err)
+		}
+		want.End++
+		want.Bytes += int64(u.Size)
+		if got, err := q.SizeBelow(u.End()); got != want || err != nil {
+			t.Fatalf("below the end %d: %+v, want %+v: %v", u.End(), got, want, err)
+		}
+	}
+}
+
 func TestBytesOfALongQueueAreEstimatedUntilItIsMeasured(t *testing.T) {
 	set, err := Open(Config{Dir: filepath.Join(t.TempDir(), "q"), FileSize: 30_000 * UnitSize}, Point{}, 0)
 	if err != nil {

@@ -275,8 +275,7 @@ func (q *Queue) write(s *Set, units Units, first int64, hold bool) (grew int64, 
 	if end <= old {
 		return 0, nil
 	}
-	q.meter.wrote(units, first, made)
-	q.max.Store(end)
+	q.publish(units, first, made)
 	return end - old, nil
 }
 

@@ -2,6 +2,8 @@ package store
 
 import (
 	"context"
+	"iter"
+	"math"
 
 	"raftmq/commitlog/consumequeue"
 )
@@ -17,14 +19,20 @@ type QueueSize struct {
 }
 
 // QueueSizes yields the queues that have messages in the log, also those of deleted topics.
-func (s *Store) QueueSizes(yield func(QueueSize) bool) {
-	s.queues.Range(func(q *consumequeue.Queue) bool {
-		if q.Min() >= q.Max() {
-			return true
-		}
-		bytes, exact, _ := q.Bytes() // Readers report the damage.
-		return yield(QueueSize{q.Topic(), q.ID(), q.Min(), q.Max(), bytes, exact})
-	})
+func (s *Store) QueueSizes(yield func(QueueSize) bool) { s.QueueSizesAt(math.MaxInt64)(yield) }
+
+// QueueSizesAt is QueueSizes without the messages that were appended since LogRange has returned an end.
+func (s *Store) QueueSizesAt(end int64) iter.Seq[QueueSize] {
+	return func(yield func(QueueSize) bool) {
+		s.queues.Range(func(q *consumequeue.Queue) bool {
+			size, err := q.SizeBelow(end) // Readers report the damage.
+			first := q.Min()
+			if first >= size.End {
+				return true
+			}
+			return yield(QueueSize{q.Topic(), q.ID(), first, size.End, size.Bytes, size.Exact && err == nil})
+		})
+	}
 }
 
 // QueueBytes returns how many bytes of the log the messages of one queue take.
