@@ -173,7 +173,7 @@ func (m *Send) appendRecords(dst []byte) []byte {
 // Done computes the ids from the sizes that were noted, because the request's bytes may be gone.
 func (p sendProposal) Done(entryResult any, i int, err error) {
 	result, err := command.ResultOf(entryResult, i, err)
-	p.charge.Settle()
+	p.charge.Settle(result.PhyOffset)
 	if err != nil {
 		p.s.Counts.Puts.Observe(p.s.Now().Sub(p.began))
 		err = p.s.written(err)

@@ -157,13 +157,6 @@ func (c *Charge) Cancel() {
 	}
 }
 
-// Settle says that the send is in the log or has failed, so that the next measurement knows about it.
-func (c *Charge) Settle() {
-	for _, d := range c.debits {
-		d.settled.Add(c.bytes)
-	}
-}
-
 // Pause makes the answer to a refused send wait, unless too many wait already.
 func (c *Charge) Pause() bool {
 	c.until = c.s.clock() + refusalPause

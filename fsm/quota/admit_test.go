@@ -30,7 +30,7 @@ func send(s *Service, topic string, bytes int64) error {
 	var c Charge
 	err := s.Admit(&c, Request{Topic: topic, Bytes: bytes})
 	if err == nil {
-		c.Settle()
+		c.Settle(0)
 	} else {
 		c.Pause()
 	}
@@ -121,7 +121,7 @@ func TestAdmitAllocatesNothing(t *testing.T) {
 			if err := s.Admit(c, Request{Topic: "team123_orders", Bytes: 1000}); err != nil {
 				t.Fatal(err)
 			}
-			c.Settle()
+			c.Settle(0)
 		}); allocs > 0 {
 			t.Errorf("%v allocations with %d quotas", allocs, n)
 		}
@@ -135,7 +135,7 @@ func BenchmarkAdmit(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				_ = s.Admit(c, Request{Topic: "team7_orders", Bytes: 1000})
-				c.Settle()
+				c.Settle(0)
 			}
 		})
 	}

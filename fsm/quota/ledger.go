@@ -117,10 +117,10 @@ func dueOf(q store.QueueSize, v record.View) (millis int64) {
 	return min(millis, record.MaxTimerMillis)
 }
 
-// update returns the present sizes, or nil if the store cannot say them now. Of a queue that is new to it, it counts
-// the newest records first, so what has just been sent is always included.
-func (l *ledger) update(ctx context.Context, now time.Time) (sizes *Sizes, counting bool) {
-	low, high := l.store.LogRange()
+// update returns the sizes of the log up to high, or nil if the store cannot say them now. Of a queue that is new to
+// it, it counts the newest records first, so what has just been sent is always included.
+func (l *ledger) update(ctx context.Context, high int64, now time.Time) (sizes *Sizes, counting bool) {
+	low, _ := l.store.LogRange()
 	if l.last != nil && low == l.low && high == l.high {
 		return l.last, false
 	}
@@ -131,7 +131,7 @@ func (l *ledger) update(ctx context.Context, now time.Time) (sizes *Sizes, count
 	l.dropBelow(low)
 	sizes = &Sizes{Stored: map[string]int64{}, holding: map[string]int64{}}
 	var holders []store.QueueSize
-	for q := range l.store.QueueSizes {
+	for q := range l.store.QueueSizesAt(high) {
 		if holdsOthers(q.Topic) {
 			sizes.holding[q.Topic], holders = sizes.holding[q.Topic]+q.Bytes, append(holders, q)
 		} else {

@@ -45,6 +45,7 @@ type Service struct {
 	held     holds
 	queues   reservations
 	reports  reports
+	cut      cut
 
 	measuring chan struct{} // has an element while ledger and the accounts' samples are in use
 	ledger    ledger
@@ -59,9 +60,11 @@ type accounts struct {
 
 // account is the state of one quota. It outlives changes of the limits.
 type account struct {
-	// admitted counts the bytes of sends, and settled those of them that are stored or have failed. base is the stored
-	// bytes of the last measurement, less what was settled before it. So base + admitted includes what is on its way.
-	admitted, settled, base atomic.Int64
+	// admitted counts the bytes of sends. base is the stored bytes of the last measurement, less the sends that it
+	// includes and the sends that have failed. So base + admitted includes what is on its way, and each send once.
+	admitted, base atomic.Int64
+	// settlement is guarded by the lock of the Service's cut.
+	settlement
 	// paidUntil is when the rate will have paid for all that was admitted, on the Service's clock.
 	paidUntil atomic.Int64
 	held      atomic.Int64 // answers that wait
@@ -144,16 +147,15 @@ func (s *Service) Measure(ctx context.Context) *Use {
 	case <-ctx.Done():
 		return s.Last()
 	}
-	a, timersSettled := s.accounts(), s.timers.settled.Load()
+	a := s.accounts()
 	s.addUpReports(a)
-	settled := make([]int64, len(a.of))
-	for i, account := range a.of {
-		settled[i] = account.settled.Load()
-	}
+	all := slices.Concat(a.of, []*account{&s.timers})
+	end := s.cutLog(all)
 	use := &Use{Quotas: make([]Figures, len(a.of))}
-	if use.Sizes, use.Counting = s.ledger.update(ctx, s.now()); use.Sizes == nil {
+	if use.Sizes, use.Counting = s.ledger.update(ctx, end, s.now()); use.Sizes == nil {
 		return s.Last()
 	}
+	s.cut.awaitSends(ctx, all)
 	if len(a.of) > 0 {
 		var matching []int
 		for topic, bytes := range use.Stored {
@@ -172,13 +174,13 @@ func (s *Service) Measure(ctx context.Context) *Use {
 	now := s.clock()
 	for i, account := range a.of {
 		use.Quotas[i].Quota = a.All[i]
-		account.measured(&use.Quotas[i], settled[i], now)
+		account.measured(&use.Quotas[i], s.cut.settledBelow(account), now)
 	}
 	use.Timers.Stored = s.ledger.waitingTimers(s.now())
 	if s.timerPercent > 0 {
 		use.Timers.MaxStored = s.store.Space().CommitLog.Total / 100 * int64(s.timerPercent)
 	}
-	s.timers.measured(&use.Timers, timersSettled, now)
+	s.timers.measured(&use.Timers, s.cut.settledBelow(&s.timers), now)
 	s.timerMax.Store(use.Timers.MaxStored)
 	s.last.Store(use)
 	return use
