@@ -53,6 +53,9 @@ func (p *progress) noteMove(offset int64, dropsQueue bool) {
 
 // noteQuery notes that a consumer asks for its stored offset, which can spare it the buffer of another member.
 func (g *Guard) noteQuery(c Consumer) {
+	if _, marked := g.Position(); !marked {
+		return
+	}
 	if _, kept := g.cfg.Tables.ReturnOf(c.caches()); !kept {
 		return
 	}
@@ -70,9 +73,8 @@ func (g *Guard) beginsEmpty(c Consumer, conn *connection, offset int64) bool {
 		return false
 	}
 	delete(conn.queries, c.groupQueue())
-	first, _ := g.cfg.Span(string(c.Topic), c.QueueID)
-	stored, _ := g.storedOffset(c)
-	return offset <= max(stored, first)
+	stored, _ := g.readableStoredOffset(c)
+	return offset <= stored
 }
 
 // inheritedBuffer returns the highest stale pull of the members that have kept their buffers, or 0. A buffer outlives

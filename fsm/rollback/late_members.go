@@ -1,15 +1,13 @@
 package rollback
 
 import (
-	"time"
-
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 )
 
 // A reset ends in a queue when one member has followed it, and a late member keeps its own position. That position is
 // stale if the member has read from another recovery of the broker group. So while the mark exists, each connection
-// must show after a reset that it does not begin above the stored offset.
+// must show after a reset that it does not begin above the stored offset. A member can be late by any time.
 
 // NoteReset returns the changes that must be stored in one entry with the offsets of a reset, and behind them.
 func (g *Guard) NoteReset(offsets []command.ConsumerOffset) (changes []command.Change) {
@@ -23,11 +21,11 @@ func (g *Guard) NoteReset(offsets []command.ConsumerOffset) (changes []command.C
 	return changes
 }
 
-// recentReset returns the time of the reset of a consumer's queue within ReturnTime, or 0.
-func (g *Guard) recentReset(c Consumer) (millis int64) {
+// lastReset returns the time of the last reset of a consumer's queue under the mark, or 0.
+func (g *Guard) lastReset(c Consumer) (millis int64) {
 	q := metadata.GroupQueue{Group: string(c.Group), Topic: string(c.Topic), QueueID: c.QueueID}
 	millis, ok := g.cfg.Tables.ResetSinceRollback(q)
-	if !ok || c.Broadcasting || g.cfg.Now().Sub(time.UnixMilli(millis)) >= ReturnTime {
+	if !ok || c.Broadcasting {
 		return 0
 	}
 	return millis
@@ -46,7 +44,7 @@ func (g *Guard) PullHasWaited(c Consumer, offset int64) {
 	}
 }
 
-// MayMissReset reports whether a consumer has yet to follow a recent reset. Pull leaves such a consumer to a reset that
+// MayMissReset reports whether a consumer has yet to follow the last reset. Pull leaves such a consumer to a reset that
 // still moves members. The caller must then drop the pull's commit, because that reset can end at any moment.
 func (g *Guard) MayMissReset(c Consumer) bool {
 	if _, marked := g.Position(); !marked || c.isBuiltin() {
@@ -57,25 +55,23 @@ func (g *Guard) MayMissReset(c Consumer) bool {
 	return g.unfollowedReset(c, g.conns[c.Conn].progressOf(c)) != 0
 }
 
-// unfollowedReset is recentReset for a connection that has not followed that reset. p may be nil.
+// unfollowedReset is lastReset for a connection that has not followed that reset. p may be nil.
 func (g *Guard) unfollowedReset(c Consumer, p *progress) (millis int64) {
-	reset := g.recentReset(c)
+	reset := g.lastReset(c)
 	if p != nil && p.followedReset == reset {
 		return 0
 	}
 	return reset
 }
 
-// judgeAfterReset returns the stored offset for a member that may have missed a recent reset. p is nil for a commit
+// judgeAfterReset returns the stored offset for a member that may have missed the last reset. p is nil for a commit
 // that does not follow from the pulls of its connection.
 func (g *Guard) judgeAfterReset(c Consumer, p *progress, offset int64, isPull bool) (resume int64, stale bool) {
 	reset := g.unfollowedReset(c, p)
 	if reset == 0 {
 		return 0, false
 	}
-	first, _ := g.cfg.Span(string(c.Topic), c.QueueID)
-	stored, isStored := g.storedOffset(c)
-	resume = max(stored, first)
+	resume, isStored := g.readableStoredOffset(c)
 	choosesOffsets := c.Sender.seeks() && !c.MayBePush || c.ByOperator
 	switch {
 	case !isStored || offset <= resume || choosesOffsets:

@@ -23,19 +23,19 @@ func pushing(host string) Consumer {
 	return c
 }
 
-func TestALateMemberIsMovedBackWithinTheReturnTimeUnderAnyLeader(t *testing.T) {
+func TestALateMemberIsMovedBackUntilTheMarkEndsUnderAnyLeader(t *testing.T) {
 	w := newWorld(t)
 	w.restore()
 	w.resetTo(20)
 	w.expectRead(pushing("192.0.2.1"), 40, 40)
-	w.pass(ReturnTime - time.Millisecond)
+	w.pass(48 * time.Hour)
 	w.elect(false)
 	if !w.Doubts(pushing(""), 40) {
 		t.Error("a member may be sent to a follower, which would move it back")
 	}
 	w.expectRead(pushing(""), 21, 20)
 	w.expectRead(pushing(""), 20, 20)
-	w.pass(time.Millisecond)
+	w.must(w.End(t.Context()))
 	w.expectRead(pushing(""), 40, 40)
 }
 
@@ -68,7 +68,7 @@ func TestTheTimeOfAResetIsStoredOnlyUnderTheMark(t *testing.T) {
 		t.Errorf("a reset stores %+v, want %+v", got, want)
 	}
 	w.must(w.End(t.Context()))
-	if millis := w.recentReset(pushing("")); millis != 0 || len(w.NoteReset(offsets)) > 0 {
+	if millis := w.lastReset(pushing("")); millis != 0 || len(w.NoteReset(offsets)) > 0 {
 		t.Errorf("without the mark, the time is %d, and a reset stores %+v", millis, w.NoteReset(offsets))
 	}
 }

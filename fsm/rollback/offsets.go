@@ -112,7 +112,7 @@ type progress struct {
 	ownOffsets bool // its latest pull was that of a broadcasting consumer
 
 	valid        bool  // it has pulled at a valid offset, so its later offsets follow from this log
-	broadcasting bool  // its return was noted for its host too
+	hostReturned bool  // its return was noted for its host too
 	suspected    int64 // the offset with which it has raised a suspicion, or 0
 	stalePull    int64 // the offset from which it was moved back, or 0
 	staleCommit  int64 // the stale offset that it may commit until it has consumed something, or 0
@@ -207,8 +207,11 @@ func (g *Guard) judgePull(c Consumer, offset, commit int64) (resume int64, stale
 	case !p.valid:
 		resume, stale = g.judge(c, conn, position, highest, beyond)
 	}
+	reason := "a consumer may have an offset of lost messages, and is moved back"
 	if !stale {
 		resume, stale = g.judgeAfterReset(c, p, highest, true)
+		reason = "a consumer may have missed a reset since the rollback, and is moved back; " +
+			"`raftmq cluster end-rollback` ends these moves"
 	}
 	if stale && resume == Undecided {
 		return Undecided, true
@@ -226,9 +229,8 @@ func (g *Guard) judgePull(c Consumer, offset, commit int64) (resume int64, stale
 	}
 	if stale {
 		if p.staleCommit == 0 {
-			g.cfg.Logger.Info("a consumer may have an offset of lost messages, and is moved back", "client", c.Host,
-				"consumer-group", string(c.Group), "topic", string(c.Topic), "queue", c.QueueID, "from", offset,
-				"to", resume)
+			g.cfg.Logger.Info(reason, "client", c.Host, "consumer-group", string(c.Group), "topic", string(c.Topic),
+				"queue", c.QueueID, "from", offset, "to", resume)
 		}
 		p.noteMove(offset, dropsQueue)
 		return resume, true
@@ -237,8 +239,8 @@ func (g *Guard) judgePull(c Consumer, offset, commit int64) (resume int64, stale
 	// A push consumer that has committed would also commit in this pull.
 	p.fetchesAhead = c.Sender != PlainPull || c.MayBePush && p.refused == 0
 	p.consumesInOrder = c.Sender == LitePull
-	if !p.valid || c.Broadcasting && !p.broadcasting {
-		p.valid, p.broadcasting = true, c.Broadcasting
+	if !p.valid || c.Broadcasting && !p.hostReturned {
+		p.valid, p.hostReturned = true, c.Broadcasting
 		for _, reader := range c.readers() {
 			g.returns[reader] = max(g.returns[reader], p.stalePull)
 		}
@@ -248,6 +250,13 @@ func (g *Guard) judgePull(c Consumer, offset, commit int64) (resume int64, stale
 
 func (g *Guard) storedOffset(c Consumer) (int64, bool) {
 	return g.cfg.Tables.ConsumerOffset(string(c.Group), string(c.Topic), c.QueueID)
+}
+
+// readableStoredOffset returns the stored offset, or the first offset of the queue if that is higher.
+func (g *Guard) readableStoredOffset(c Consumer) (offset int64, isStored bool) {
+	first, _ := g.cfg.Span(string(c.Topic), c.QueueID)
+	stored, isStored := g.storedOffset(c)
+	return max(stored, first), isStored
 }
 
 func (g *Guard) hasStoredOffset(c Consumer) bool {
@@ -350,7 +359,7 @@ func (g *Guard) firstReused(topic string, queueID int32, position int64) (offset
 // Doubts reports whether an offset could be stale if the consumer named it on a new connection.
 func (g *Guard) Doubts(c Consumer, offset int64) bool {
 	_, marked := g.Position()
-	return marked && (g.mayBeStale(c, offset) || g.recentReset(c) != 0)
+	return marked && (g.mayBeStale(c, offset) || g.lastReset(c) != 0)
 }
 
 // mayBeStale is false for an offset that a reader has reached since its return.
