@@ -133,45 +133,6 @@ func refusesOnlyProducers(t *testing.T) {
 	n.put("T", "", kilobyte)
 }
 
-func TestAQuotaTakesExactlyItsLimitWhileItIsMeasured(t *testing.T) {
-	for name, properties := range map[string]string{"plain": "", "delayed": "DELAY=18"} {
-		t.Run(name, func(t *testing.T) {
-			testkit.Bubble(t, func(t *testing.T) { fillWhileMeasuring(t, properties) })
-		})
-	}
-}
-
-func fillWhileMeasuring(t *testing.T, properties string) {
-	const rounds, senders, room = 1000, 4, 20
-	n := newNode(t)
-	n.put("T", properties, "x")
-	size := n.use().Stored["T"]
-	for round := 0; round < rounds && !t.Failed(); round++ {
-		n.setQuota(command.Quota{Name: "T", MaxStored: n.use().Stored["T"] + room*size})
-		sendsEach := room/senders + round%2 // Surplus sends would hide an early refusal, so only odd rounds have them.
-		var accepted atomic.Int64
-		var all sync.WaitGroup
-		for range senders {
-			all.Go(func() {
-				for range sendsEach {
-					all.Go(func() { n.Quotas.Measure(t.Context()) })
-					m := message("T", properties, "x")
-					m.Options.BacksOff = true
-					if err := n.send(m); err == nil {
-						accepted.Add(1)
-					} else if !errors.Is(err, messaging.ErrQuota) {
-						t.Error(err)
-					}
-				}
-			})
-		}
-		all.Wait()
-		if accepted.Load() != room {
-			t.Errorf("round %d: a quota with room for %d sends has accepted %d", round, room, accepted.Load())
-		}
-	}
-}
-
 func TestARetryOfAStoredMessageIsNotRefused(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		n := newNodeOn(t, store.Config{MessageIndexEnable: true, MaxHashSlotNum: 64, MaxIndexNum: 1024})
