@@ -4,7 +4,9 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/scripts/testkit"
@@ -72,4 +74,20 @@ func TestASendThatIsStoredButNotAcknowledgedCountsOnce(t *testing.T) {
 		is(n.t, <-stored, nil)
 		measured()
 	})
+}
+
+func TestAMeasurementCountsTheSendsInWriteBuffers(t *testing.T) {
+	n := newNodeOn(t, store.Config{
+		SegmentSize:            1 << 20,
+		TransientStorePoolSize: 3,
+		CommitInterval:         time.Hour,
+		CommitThoroughInterval: time.Hour,
+	})
+	n.setQuota(command.Quota{Name: "T", MaxStored: 2500})
+	n.put("T", "", kilobyte)
+	n.put("T", "", kilobyte)
+	if stored := n.use().Stored["T"]; stored < 2000 {
+		t.Errorf("two acknowledged kilobytes count as %d bytes", stored)
+	}
+	is(t, n.send(message("T", "", kilobyte)), messaging.ErrQuota)
 }

@@ -44,7 +44,7 @@ func (c *Charge) Settle(phyOffset int64) {
 func (s *Service) cutLog(accounts []*account) int64 {
 	s.cut.mu.Lock()
 	defer s.cut.mu.Unlock()
-	_, s.cut.end = s.store.LogRange()
+	s.cut.end = s.store.PublishedEnd()
 	for _, a := range accounts {
 		a.beyondCut = 0
 		a.due = a.admitted.Load()

@@ -21,6 +21,8 @@ const (
 	// last one took.
 	measureEvery = time.Second
 	restFactor   = 10
+	// leadPatience is how long a new leader's measurement may delay its first writes.
+	leadPatience = 200 * time.Millisecond
 	// rateWindow is the time over which a send rate is reported.
 	rateWindow = 10 * time.Second
 	// refusingFor is how long a quota counts as refusing after a refusal.
@@ -134,6 +136,17 @@ func (s *Service) Run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// PrepareToLead counts what earlier leaders have stored since the last measurement, if a quota limits the stored bytes.
+// A new leader calls it before it accepts writes.
+func (s *Service) PrepareToLead(ctx context.Context) {
+	if !slices.ContainsFunc(s.tables.Quotas().All, func(q command.Quota) bool { return q.MaxStored > 0 }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, leadPatience)
+	defer cancel()
+	s.Measure(ctx)
 }
 
 // Last returns the last measurement without waiting.

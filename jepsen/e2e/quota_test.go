@@ -52,9 +52,8 @@ func TestQuotas(t *testing.T) {
 
 	u.raftmq("quota", "set", name, "--max-send-rate", "0", "--max-stored", fmt.Sprint(u.quota().Stored+50<<10))
 	invoke(t, dial(t, serving(t, c).Addrs.Client), sendRequest(u.name, 0, body, "TIMER_DELAY_SEC\x013600"))
-	for senders["remoting"]() == nil {
-	}
 	refused := "quota " + name + " is used up"
+	fillQuota(t, u, senders["remoting"], len(body), refused)
 	for protocol, send := range senders {
 		if err := send(); err == nil || !strings.Contains(err.Error(), refused) {
 			t.Errorf("%s at the limit: %v", protocol, err)
@@ -90,6 +89,49 @@ func TestQuotas(t *testing.T) {
 	holds(old)
 	if u.raftmq("topic", "delete", u.name); u.quota().Stored != stored {
 		t.Errorf("a deleted topic hides its bytes: %+v", u.quota())
+	}
+}
+
+func TestANewLeaderCountsTheLastSendsOfItsPredecessor(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, cluster.Config{Flags: steadyFlags()})
+	serving(t, c)
+	u := newGRPCUser(t, c.Nodes()...).withTopic("--queues", "1")
+	body := strings.Repeat("x", 4000)
+	sendToLeader := func() int32 {
+		conn := dial(t, serving(t, c).Addrs.Client)
+		resp, err := conn.Invoke(withTimeout(t, time.Minute), sendRequest(u.name, 0, body, ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return resp.Code
+	}
+	for messages := 1; messages <= 3; messages++ { // A follower's periodic measurement can hide the bug in one round.
+		u.raftmq("quota", "set", u.name, "--max-stored", fmt.Sprint(messages*5000))
+		if code := sendToLeader(); code != remoting.ResponseSuccess {
+			t.Fatalf("message %d fits, but gets the code %d", messages, code)
+		}
+		u.raftmq("cluster", "transfer")
+		if code := sendToLeader(); code != remoting.ResponseNoPermission {
+			t.Fatalf("the quota is full with %d messages, but the new leader responds with the code %d", messages, code)
+		}
+	}
+}
+
+// fillQuota sends until the first refusal, and checks that the quota then has no room for another message.
+func fillQuota(t *testing.T, u *grpcUser, send func() error, bodySize int, refused string) {
+	t.Helper()
+	const headerAndProperties = 500 // at most
+	var err error
+	for most := u.quota().MaxStored / int64(bodySize); err == nil && most >= 0; most-- {
+		err = send()
+	}
+	if err == nil || !strings.Contains(err.Error(), refused) {
+		t.Fatalf("the last send that fills the quota: %v", err)
+	}
+	q := u.quota()
+	if room := q.MaxStored - q.Stored; room < 0 || room >= int64(bodySize+headerAndProperties) {
+		t.Fatalf("the quota refuses sends with %d bytes of room: %+v", room, q)
 	}
 }
 

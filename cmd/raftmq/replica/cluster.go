@@ -24,6 +24,7 @@ func (r *Replica) prepareToLead(apply func([]byte) error) error {
 		return err
 	}
 	r.copyUsersAfterOutage(commitBy(apply))
+	r.messaging.Quotas.PrepareToLead(r.ctx)
 	return nil
 }
 
