@@ -31,6 +31,9 @@ func (l *Log) Flush(leastPages int) (int64, error) {
 // readable end. Without a pool there is nothing to do. A write that fails poisons the log.
 func (l *Log) CommitBuffers(leastPages int) (int64, error) { return l.log.CommitBuffers(leastPages) }
 
+// Published is MaxOffset with the bytes that wait in write buffers.
+func (l *Log) Published() int64 { return l.log.Published() }
+
 // Uncommitted is how many published bytes wait in write buffers.
 func (l *Log) Uncommitted() int64 { return l.log.Uncommitted() }
 

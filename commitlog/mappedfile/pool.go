@@ -105,6 +105,9 @@ func (q *Queue) CommitBuffers(leastPages int) (int64, error) {
 	return q.commitBuffersLocked(leastPages)
 }
 
+// Published is the end of what Commit has published, including the bytes that wait for CommitBuffers.
+func (q *Queue) Published() int64 { return q.published.Load() }
+
 // Uncommitted is how many bytes wait for CommitBuffers.
 func (q *Queue) Uncommitted() int64 { return max(0, q.published.Load()-q.readable.Load()) }
 

@@ -67,6 +67,9 @@ func (s *Store) commitNow() error {
 // rejects messages then.
 func (s *Store) TransientStorePoolDeficient() bool { return s.pool != nil && s.pool.Available() == 0 }
 
+// PeekPublishedEnd is PublishedEnd without waiting for the disk. The records in write buffers are not readable yet.
+func (s *Store) PeekPublishedEnd() int64 { return s.log.Published() }
+
 // PublishedEnd returns where the published records end. Unlike LogRange, it includes the records in write buffers.
 func (s *Store) PublishedEnd() int64 {
 	if err := s.commitNow(); err != nil {

@@ -21,7 +21,7 @@ type QueueSize struct {
 // QueueSizes yields the queues that have messages in the log, also those of deleted topics.
 func (s *Store) QueueSizes(yield func(QueueSize) bool) { s.QueueSizesAt(math.MaxInt64)(yield) }
 
-// QueueSizesAt is QueueSizes without the messages that were appended since PublishedEnd has returned an end.
+// QueueSizesAt is QueueSizes without the messages that were appended since the log had an end.
 func (s *Store) QueueSizesAt(end int64) iter.Seq[QueueSize] {
 	return func(yield func(QueueSize) bool) {
 		s.queues.Range(func(q *consumequeue.Queue) bool {

@@ -91,3 +91,25 @@ func TestAMeasurementCountsTheSendsInWriteBuffers(t *testing.T) {
 	}
 	is(t, n.send(message("T", "", kilobyte)), messaging.ErrQuota)
 }
+
+func TestASlowMeasurementDoesNotHoldUpANewLeader(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newNode(t)
+		n.setQuota(command.Quota{Name: "T", MaxStored: 1 << 20})
+		held, release := n.raft.HoldDispatch()
+		defer release()
+		n.put("T", "", kilobyte)
+		<-held
+		n.put("T", "", kilobyte)
+		began := time.Now()
+		n.Quotas.PrepareToLead(t.Context())
+		if waited := time.Since(began); waited != 200*time.Millisecond {
+			t.Errorf("the new leader has waited for %v", waited)
+		}
+		release()
+		time.Sleep(10 * time.Millisecond) // The next periodic measurement is two seconds away.
+		if stored := n.Quotas.Last().Stored["T"]; stored < 2000 {
+			t.Errorf("the late measurement counts two kilobytes as %d bytes", stored)
+		}
+	})
+}

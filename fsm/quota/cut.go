@@ -40,11 +40,12 @@ func (c *Charge) Settle(phyOffset int64) {
 	}
 }
 
-// cutLog moves the cut to the end of the log, and returns that end.
+// cutLog moves the cut to the end of the log, and returns that end. It must not wait for the disk, because all
+// acknowledgements would wait for its lock.
 func (s *Service) cutLog(accounts []*account) int64 {
 	s.cut.mu.Lock()
 	defer s.cut.mu.Unlock()
-	s.cut.end = s.store.PublishedEnd()
+	s.cut.end = s.store.PeekPublishedEnd()
 	for _, a := range accounts {
 		a.beyondCut = 0
 		a.due = a.admitted.Load()

@@ -124,6 +124,7 @@ func (l *ledger) update(ctx context.Context, high int64, now time.Time) (sizes *
 	if l.last != nil && low == l.low && high == l.high {
 		return l.last, false
 	}
+	l.store.PublishedEnd() // This writes out the write buffers, for which dispatch would otherwise wait.
 	if !l.awaitDispatch(ctx, high) || l.store.Replacing() {
 		return nil, true
 	}

@@ -50,8 +50,10 @@ type Service struct {
 	cut      cut
 
 	measuring chan struct{} // has an element while ledger and the accounts' samples are in use
-	ledger    ledger
-	last      atomic.Pointer[Use]
+	// wanted ends the pause of Run, which closes the element after its next measurement.
+	wanted chan chan struct{}
+	ledger ledger
+	last   atomic.Pointer[Use]
 }
 
 // accounts has an account for each quota of a table, in the same order.
@@ -89,6 +91,7 @@ type sample struct {
 func New(st *store.Store, tables *metadata.Tables, timerPercent int, now func() time.Time) *Service {
 	s := &Service{store: st, tables: tables, timerPercent: timerPercent, now: now, start: now()}
 	s.measuring, s.ledger = make(chan struct{}, 1), newLedger(st)
+	s.wanted = make(chan chan struct{}, 1)
 	s.LiteTopics = func() map[string]int { return nil }
 	s.reports.of = map[string]Report{}
 	s.current.Store(&accounts{Quotas: &metadata.Quotas{}})
@@ -127,11 +130,17 @@ func (s *Service) accounts() *accounts {
 
 // Run measures until ctx is done. Followers do it too, so that a new leader has the figures.
 func (s *Service) Run(ctx context.Context) {
+	var measured chan struct{}
 	for {
 		began := time.Now()
 		s.Measure(ctx)
+		if measured != nil {
+			close(measured)
+			measured = nil
+		}
 		select {
 		case <-time.After(max(measureEvery, restFactor*time.Since(began))):
+		case measured = <-s.wanted:
 		case <-ctx.Done():
 			return
 		}
@@ -139,14 +148,22 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 // PrepareToLead counts what earlier leaders have stored since the last measurement, if a quota limits the stored bytes.
-// A new leader calls it before it accepts writes.
+// A new leader calls it before it accepts writes. Run does the work, so a slow measurement goes on after the return.
 func (s *Service) PrepareToLead(ctx context.Context) {
 	if !slices.ContainsFunc(s.tables.Quotas().All, func(q command.Quota) bool { return q.MaxStored > 0 }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, leadPatience)
 	defer cancel()
-	s.Measure(ctx)
+	measured := make(chan struct{})
+	select {
+	case s.wanted <- measured:
+	case <-ctx.Done():
+	}
+	select {
+	case <-measured:
+	case <-ctx.Done():
+	}
 }
 
 // Last returns the last measurement without waiting.
