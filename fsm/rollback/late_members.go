@@ -72,9 +72,8 @@ func (g *Guard) judgeAfterReset(c Consumer, p *progress, offset int64, isPull bo
 		return 0, false
 	}
 	resume, isStored := g.readableStoredOffset(c)
-	choosesOffsets := c.Sender.seeks() && !c.MayBePush || c.ByOperator
 	switch {
-	case !isStored || offset <= resume || choosesOffsets:
+	case !isStored || offset <= resume || c.choosesOffsets():
 		if isPull {
 			p.followedReset = reset
 		}
@@ -83,6 +82,25 @@ func (g *Guard) judgeAfterReset(c Consumer, p *progress, offset int64, isPull bo
 		return 0, false
 	case isPull && g.cfg.ResetMoves(c.Group, c.Topic, c.QueueID):
 		return 0, false
+	case !isPull && g.commitsForPullConsumer(c):
+		return 0, false
 	}
 	return resume, true
+}
+
+// commitsForPullConsumer reports whether a commit comes on a connection without pulls, from a host on which a known
+// pull consumer reads the queue. With the VIP channel, Java's clients pull and commit on different connections.
+func (g *Guard) commitsForPullConsumer(c Consumer) bool {
+	own := g.conns[c.Conn].progressOf(c)
+	hasPulled := own != nil && (own.valid || own.staleCommit != 0)
+	if hasPulled || c.Forwarded {
+		return false
+	}
+	q := c.groupQueue()
+	for _, conn := range g.conns {
+		if p := conn.queues[q]; p != nil && p.host == c.Host && p.choosesOffsets {
+			return true
+		}
+	}
+	return false
 }

@@ -1,6 +1,7 @@
 package rollback
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
@@ -55,6 +56,31 @@ func TestAnOpenResetDoesNotVouchForAMember(t *testing.T) {
 	w.expectRead(member, 20, 20)
 	if w.MayMissReset(member) {
 		t.Error("the commits of a member that has followed the reset are dropped")
+	}
+}
+
+func TestAPullConsumerVouchesOnlyForTheCommitsOfItsHost(t *testing.T) {
+	w := newWorld(t)
+	w.restore()
+	w.resetTo(20)
+	puller := connect("")
+	puller.Sender = LitePull
+	w.expectRead(puller, 20, 20)
+	committer := func() Consumer {
+		c := connect("")
+		c.Sender = AnyConsumer
+		return c
+	}
+	if _, stale := w.Commit(committer(), 40); stale {
+		t.Error("its commit on another connection is refused")
+	}
+	forwarded, elsewhere := committer(), committer()
+	forwarded.Forwarded = true
+	elsewhere.Host = netip.MustParseAddr("192.0.2.9")
+	for _, c := range []Consumer{forwarded, elsewhere} {
+		if _, stale := w.Commit(c, 40); !stale {
+			t.Errorf("a commit that may be a late member's is accepted: %+v", c)
+		}
 	}
 }
 

@@ -56,6 +56,9 @@ func (c Consumer) groupQueue() groupQueue { return groupQueue{string(c.Group), c
 // isBuiltin reports whether the consumer group belongs to tools, which read at any offset.
 func (c Consumer) isBuiltin() bool { return slices.Contains(record.BuiltinGroups, string(c.Group)) }
 
+// choosesOffsets reports whether the sender is known not to be a push consumer, so that no stored offset binds it.
+func (c Consumer) choosesOffsets() bool { return c.Sender.seeks() && !c.MayBePush || c.ByOperator }
+
 // readers returns the consumer group, and the host if that has offsets of its own. The last one owns the offset.
 func (c Consumer) readers() []metadata.QueueReader {
 	group := metadata.QueueReader{Group: string(c.Group), Topic: string(c.Topic), QueueID: c.QueueID}
@@ -120,6 +123,8 @@ type progress struct {
 	// The latest valid pull has shown whether the consumer may pull before it has finished its earlier messages, and
 	// whether it then finishes them in the order of their arrival.
 	fetchesAhead, consumesInOrder bool
+	// choosesOffsets says that its latest valid pull was that of a known pull consumer.
+	choosesOffsets bool
 	// buffers is set for a consumer that was moved back without dropping the queue. Its application may still be
 	// working on lost messages, whose offsets it commits.
 	buffers    bool
@@ -239,6 +244,7 @@ func (g *Guard) judgePull(c Consumer, offset, commit int64) (resume int64, stale
 	// A push consumer that has committed would also commit in this pull.
 	p.fetchesAhead = c.Sender != PlainPull || c.MayBePush && p.refused == 0
 	p.consumesInOrder = c.Sender == LitePull
+	p.choosesOffsets = c.choosesOffsets()
 	if !p.valid || c.Broadcasting && !p.hostReturned {
 		p.valid, p.hostReturned = true, c.Broadcasting
 		for _, reader := range c.readers() {

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/commitlog/throttle"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
@@ -38,6 +39,7 @@ type Broker struct {
 	sends, pulls  sync.Pool
 	refusedWrites atomic.Uint64
 	pops          atomic.Int64 // pops that are being served or forwarded
+	staleCommits  throttle.Throttle
 
 	leader         *leader.Router
 	calls          *clientcall.Calls

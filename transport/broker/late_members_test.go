@@ -176,3 +176,23 @@ func TestALitePullConsumerChoosesItsOffsetAfterAResetAfterARecovery(t *testing.T
 		s.wantStored("12")
 	})
 }
+
+// With the VIP channel, Java's clients commit on a connection that has no pulls and no heartbeats.
+func TestAPullConsumerCommitsOnAnotherConnectionAfterAResetAfterARecovery(t *testing.T) {
+	for name, flags := range map[string]int32{"plain": 0, "lite": remoting.PullFlagLitePull} {
+		t.Run(name, func(t *testing.T) {
+			inRecoveredScene(t, func(t *testing.T, s resetScene) {
+				s.followReset()
+				puller, vip := resetScene{s.node, s.dial()}, resetScene{s.node, s.dial()}
+				vip.commit(12) // So far, it can only be the commit of a push consumer.
+				s.wantStored("5")
+				beat := strings.Replace(string(heartbeatBody("c@1", "g", "T")), "PASSIVELY", "ACTIVELY", 1)
+				want(t, puller.c.call(remoting.RequestHeartBeat, []byte(beat)), 0)
+				pulled := puller.c.pull("g", "T", 0, 5, remoting.PullFlagSubscription|flags, 0)
+				s.wantNext(pulled, remoting.ResponseSuccess, "20")
+				vip.commit(12)
+				s.wantStored("12")
+			})
+		})
+	}
+}

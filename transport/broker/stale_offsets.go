@@ -106,6 +106,12 @@ func (b *Broker) checkCommit(c rollback.Consumer, offset int64) error {
 		return &messaging.Error{Reason: messaging.ErrBusy}
 	}
 	b.keepPlace(c, resume)
+	if ok, suppressed := b.staleCommits.Allow(b.svc.Now()); ok { // The sender of a one-way commit gets no response.
+		b.logger.Info("a commit may have an offset of lost messages, and is refused; "+
+			"see docs/operations/restore.md#consumers-after-a-restore", "client", c.Host,
+			"consumer-group", string(c.Group), "topic", string(c.Topic), "queue", c.QueueID, "offset", offset,
+			"suppressed", suppressed)
+	}
 	return answer.Refuse(remoting.ResponseSystemError, "offset %d may be from before the cluster was restored, so the "+
 		"consumer group stays at offset %d; to skip messages, use raftmq group reset", offset, resume)
 }
