@@ -98,7 +98,12 @@ func (g *Guard) commitsForPullConsumer(c Consumer) bool {
 	}
 	q := c.groupQueue()
 	for _, conn := range g.conns {
-		if p := conn.queues[q]; p != nil && p.host == c.Host && p.choosesOffsets {
+		p := conn.queues[q]
+		if p == nil || p.host != c.Host || !p.choosesOffsets {
+			continue
+		}
+		// A connection can outlive the pull consumer, because all consumers of a process share it.
+		if isMember, _, _ := c.Heartbeats.Neighbors(p.connID, c.Group, c.Topic); isMember {
 			return true
 		}
 	}

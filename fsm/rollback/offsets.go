@@ -102,7 +102,7 @@ func (conn *connection) progressOf(c Consumer) *progress {
 func (conn *connection) begin(c Consumer, now time.Time) *progress {
 	p := conn.progressOf(c)
 	if p == nil {
-		p = &progress{host: c.Host}
+		p = &progress{host: c.Host, connID: c.ConnID}
 		conn.queues[c.groupQueue()] = p
 		conn.join(c, now)
 	}
@@ -112,6 +112,7 @@ func (conn *connection) begin(c Consumer, now time.Time) *progress {
 // progress is what a connection has shown for one consumer group in one queue.
 type progress struct {
 	host       netip.Addr
+	connID     uint64
 	ownOffsets bool // its latest pull was that of a broadcasting consumer
 
 	valid        bool  // it has pulled at a valid offset, so its later offsets follow from this log

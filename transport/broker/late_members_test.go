@@ -192,6 +192,11 @@ func TestAPullConsumerCommitsOnAnotherConnectionAfterAResetAfterARecovery(t *tes
 				s.wantNext(pulled, remoting.ResponseSuccess, "20")
 				vip.commit(12)
 				s.wantStored("12")
+
+				left := puller.c.call(remoting.RequestUnregisterClient, nil, "clientID", "c@1", "consumerGroup", "g")
+				want(t, left, 0)
+				resetScene{s.node, s.dial()}.commit(15) // It can be the commit of a late member again.
+				s.wantStored("12")
 			})
 		})
 	}
