@@ -15,7 +15,7 @@ import (
 
 // Serve registers handlers on a server. Each request runs on a goroutine of its own, on the node that the declaration
 // of its operation names. Its context ends with the connection, so a request whose caller has given up is not carried
-// out later.
+// out later, unless it is already on its way to the leader.
 func (o *Service) Serve(s *transport.Server, handlers ...api.Handler) {
 	for _, h := range handlers {
 		s.Handle(h.Code, func(r transport.Responder, cmd *remoting.Command) {
