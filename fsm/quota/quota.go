@@ -148,7 +148,8 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 // PrepareToLead counts what earlier leaders have stored since the last measurement, if a quota limits the stored bytes.
-// A new leader calls it before it accepts writes. Run does the work, so a slow measurement goes on after the return.
+// A new leader calls it before it accepts writes. If the measurement takes longer than leadPatience, PrepareToLead
+// returns, and Run finishes the measurement.
 func (s *Service) PrepareToLead(ctx context.Context) {
 	if !slices.ContainsFunc(s.tables.Quotas().All, func(q command.Quota) bool { return q.MaxStored > 0 }) {
 		return
