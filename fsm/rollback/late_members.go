@@ -103,7 +103,7 @@ func (g *Guard) commitsForPullConsumer(c Consumer) bool {
 			continue
 		}
 		// A connection can outlive the pull consumer, because all consumers of a process share it.
-		if isMember, _, _ := c.Heartbeats.Neighbors(p.connID, c.Group, c.Topic); isMember {
+		if c.Heartbeats.HasPullConsumer(p.connID, c.Group) {
 			return true
 		}
 	}

@@ -17,6 +17,7 @@ const (
 // Heartbeats is what a Guard needs of clients.Registry.
 type Heartbeats interface {
 	Neighbors(conn uint64, group, topic []byte) (announced, pullConsumers, pushConsumers bool)
+	HasPullConsumer(conn uint64, group []byte) bool
 }
 
 // lookups are the offsets of one queue that a connection has been told. They refer to the present log, so they are not

@@ -90,6 +90,8 @@ func (w *world) pass(d time.Duration) {
 // onlyGroup stands for heartbeats that name one consumer group.
 type onlyGroup string
 
+func (g onlyGroup) HasPullConsumer(_ uint64, group []byte) bool { return string(g) == string(group) }
+
 func (g onlyGroup) Neighbors(_ uint64, group, _ []byte) (announced, pullConsumers, pushConsumers bool) {
 	return string(group) == string(g), string(group) != string(g), false
 }

@@ -59,6 +59,12 @@ func (r *Registry) Neighbors(conn uint64, group, topic []byte) (announced, pullC
 	return announced, pullConsumers, pushConsumers
 }
 
+// HasPullConsumer reports whether the heartbeats on a connection name a pull consumer of a consumer group.
+func (r *Registry) HasPullConsumer(conn uint64, group []byte) bool {
+	member, isMember := r.Member(string(group), conn)
+	return isMember && !member.IsPushConsumer()
+}
+
 // Produces reports whether a connection's heartbeats have named a producer group.
 func (r *Registry) Produces(conn uint64) bool {
 	r.mu.RLock()

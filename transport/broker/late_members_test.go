@@ -197,6 +197,10 @@ func TestAPullConsumerCommitsOnAnotherConnectionAfterAResetAfterARecovery(t *tes
 				want(t, left, 0)
 				resetScene{s.node, s.dial()}.commit(15) // It can be the commit of a late member again.
 				s.wantStored("12")
+
+				puller.c.beat("c@1", "g", "T") // A push consumer takes its place on the connection.
+				resetScene{s.node, s.dial()}.commit(15)
+				s.wantStored("12")
 			})
 		})
 	}
