@@ -377,10 +377,6 @@ func f63(ctx context.Context, t *testing.T, c *cluster.Cluster, rec *history.Rec
 		}
 		// Both remaining nodes get the request, with force.
 		for _, at := range []*cluster.Node{cut, removed} {
-			// A request that is forwarded into the partition can arrive after its end, when the leader has a quorum.
-			if err := awaitNoOtherLeader(ctx, at); err != nil {
-				return err
-			}
 			actx, stop := context.WithTimeout(ctx, 3*time.Second)
 			err := at.Admin(actx, api.RemoveNode.Code, api.RemoveRequest{
 				NodeID: removed.ID,
@@ -406,16 +402,6 @@ func f63(ctx context.Context, t *testing.T, c *cluster.Cluster, rec *history.Rec
 		return err
 	}
 	return awaitVoters(ctx, c, "n1", "n2", "n3")
-}
-
-// awaitNoOtherLeader waits until a node leads or knows no leader, so that it forwards no request.
-func awaitNoOtherLeader(ctx context.Context, n *cluster.Node) error {
-	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-		if st, err := n.Status(ctx); err == nil && (st.LeaderID == "" || st.LeaderID == n.ID) {
-			return nil
-		}
-	}
-	return fmt.Errorf("%s still follows a leader: %w", n.ID, ctx.Err())
 }
 
 // F65: a node that hardly runs, and one that stands still for long, change neither the configuration nor the leader.

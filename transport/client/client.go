@@ -71,10 +71,7 @@ func Connect(ctx context.Context, addr string) (net.Conn, error) {
 	awaitName(ctx, addr)
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	open := OptionsOf(ctx).Dial
-	if open == nil {
-		open = names.DialContext
-	}
+	open := OptionsOf(ctx).open()
 	socket, err := OptionsOf(ctx).TLS.Dial(ctx, addr, func(ctx context.Context) (net.Conn, error) {
 		return open(ctx, "tcp", addr)
 	})

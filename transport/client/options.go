@@ -26,6 +26,9 @@ type Options struct {
 	// Check, if not nil, is asked by Client.Invoke with the options of its own context. It returns the request that is
 	// sent instead. Its error becomes the answer NO_PERMISSION, and nothing is sent.
 	Check func(cmd *remoting.Command) (*remoting.Command, error)
+	// Alone makes Cluster.InvokeAt send each request over a connection of its own, so that the request is withdrawn
+	// when its context ends.
+	Alone bool
 }
 
 type optionsKey struct{}
@@ -40,6 +43,14 @@ func With(ctx context.Context, o Options) context.Context {
 func OptionsOf(ctx context.Context) Options {
 	o, _ := ctx.Value(optionsKey{}).(Options)
 	return o
+}
+
+// open returns the function that opens the sockets.
+func (o Options) open() func(ctx context.Context, network, address string) (net.Conn, error) {
+	if o.Dial == nil {
+		return names.DialContext
+	}
+	return o.Dial
 }
 
 // signer returns what signs a connection's requests, nil if nothing does.

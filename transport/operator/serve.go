@@ -10,12 +10,13 @@ import (
 	"raftmq/transport/answer"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
 // Serve registers handlers on a server. Each request runs on a goroutine of its own, on the node that the declaration
 // of its operation names. Its context ends with the connection, so a request whose caller has given up is not carried
-// out later, unless it is already on its way to the leader.
+// out later. A change is forwarded over a connection of its own, so that this also holds at the leader.
 func (o *Service) Serve(s *transport.Server, handlers ...api.Handler) {
 	for _, h := range handlers {
 		s.Handle(h.Code, func(r transport.Responder, cmd *remoting.Command) {
@@ -43,7 +44,9 @@ func (o *Service) serveOrForward(ctx context.Context, h api.Handler, r transport
 	if h.ServedBy == api.HomeLeader {
 		router = o.cfg.Home
 	}
-	resp, err := router.Do(ctx, leaderTimeout, cmd, func(ctx context.Context) bool {
+	forwarding := client.OptionsOf(ctx)
+	forwarding.Alone = h.Changes
+	resp, err := router.Do(client.With(ctx, forwarding), leaderTimeout, cmd, func(context.Context) bool {
 		serveHere(ctx, h, r, cmd)
 		return true
 	})

@@ -38,11 +38,7 @@ func (p *peerClient) dial(ctx context.Context, addr string) (*client.Client, err
 
 // Ask sends a request to the node at an address.
 func (p *peerClient) Ask(ctx context.Context, addr string, cmd *remoting.Command) (*remoting.Command, error) {
-	c, err := p.conns.Client(p.keys.With(ctx), addr)
-	if err != nil {
-		return nil, err
-	}
-	return c.Invoke(ctx, cmd)
+	return p.conns.InvokeAt(p.keys.With(ctx), addr, cmd)
 }
 
 // Forward sends a request to the leader.
@@ -54,11 +50,11 @@ func (p *peerClient) Forward(ctx context.Context, cmd *remoting.Command) (*remot
 	if id == p.self {
 		return nil, fmt.Errorf("this node leads: %w", errNoLeader)
 	}
-	c, err := p.conns.Client(p.keys.With(ctx), addr)
+	resp, err := p.Ask(ctx, addr, cmd)
 	if err != nil {
 		return nil, fmt.Errorf("forward to leader %s at %s: %w", id, addr, err)
 	}
-	return c.Invoke(ctx, cmd)
+	return resp, nil
 }
 
 func (p *peerClient) addrOf(nodeID string) (string, error) {
