@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/queues"
 	"raftmq/fsm/retention"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 func TestTheSizeOfATopicFallsWhenMessagesExpire(t *testing.T) {
@@ -44,6 +47,49 @@ func TestTheSizeOfATopicFallsWhenMessagesExpire(t *testing.T) {
 		n.commit("T", 400)
 		time.Sleep(reserved)
 		want(0)
+	})
+}
+
+// The tables can change between any two statements of a measurement, so the test replaces them thousands of times.
+func TestAMeasurementIsRightOrFailsWhileSnapshotsReplaceTheTables(t *testing.T) {
+	withNode(t, 32<<20, func(t *testing.T, n *node) {
+		n.topic("T", 1, "keep.unread=true")
+		withoutSegments, err := n.Tables.Export()
+		n.must(err)
+		n.send("T", 0, 300)
+		time.Sleep(3 * reserved)
+		withSegments, err := n.Tables.Export()
+		n.must(err)
+
+		tables := metadata.New()
+		n.must(tables.Import(withSegments))
+		source := NewSource(SourceConfig{
+			Store:      n.Store,
+			Tables:     tables,
+			Bucket:     n.bucket,
+			CacheBytes: 32 << 20,
+			Logger:     hclog.NewNullLogger(),
+		})
+		defer source.Stop()
+		sizes, life := NewSizes(source), lifeIn(tables.Tier(), "T", 0)
+		want, err := sizes.bytesBefore(t.Context(), life, 100)
+		n.must(err)
+
+		var finished atomic.Bool
+		go func() {
+			defer finished.Store(true)
+			for range 2000 {
+				if err := errors.Join(tables.Import(withoutSegments), tables.Import(withSegments)); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		}()
+		for !finished.Load() {
+			if got, err := sizes.bytesBefore(t.Context(), life, 100); err == nil && got != want {
+				t.Fatalf("%d bytes are before the offset, want %d", got, want)
+			}
+		}
 	})
 }
 
