@@ -90,6 +90,8 @@ func (o *Service) removeNode(ctx context.Context, req api.RemoveRequest) (api.Em
 	if err := ctx.Err(); err != nil {
 		return api.Empty{}, err
 	}
+	// A bar without the removal would keep the node out after a later removal, so the caller cannot stop the rest.
+	finishing := context.WithoutCancel(ctx)
 	switch {
 	case req.Leaving:
 		if err := o.awaitLeaving(ctx, *target); err != nil {
@@ -101,7 +103,7 @@ func (o *Service) removeNode(ctx context.Context, req api.RemoveRequest) (api.Em
 				"until %s", ErrRefused, req.NodeID, suggest.Command("cluster add", req.NodeID))
 	case alive:
 		bar := metadata.Bar(target.NodeID, target.Incarnation, time.Now())
-		if err := o.cfg.Messaging.Commit(ctx, bar); err != nil {
+		if err := o.cfg.Messaging.Commit(finishing, bar); err != nil {
 			return api.Empty{}, err
 		}
 	}
@@ -109,7 +111,7 @@ func (o *Service) removeNode(ctx context.Context, req api.RemoveRequest) (api.Em
 	if err := v.Remove(*target); err != nil {
 		return api.Empty{}, err
 	}
-	return api.Empty{}, o.Forget(ctx, req.NodeID)
+	return api.Empty{}, o.Forget(finishing, req.NodeID)
 }
 
 // awaitQuorumWithout waits until a majority of the voters that would stay has answered this leader
