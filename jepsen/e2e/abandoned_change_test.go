@@ -77,3 +77,56 @@ func awaitRefusalAsAlive(ctx context.Context, asked, member *cluster.Node) error
 		}
 	}
 }
+
+// A purge waits in the socket of a paused leader, and the operator gives up. The leader must not purge the topic when
+// it resumes, so the checker finds every acknowledged message.
+func TestAbandonedPurgeDoesNotHappenLater(t *testing.T) {
+	t.Parallel()
+	topic := topicName(t)
+	run(t, jepsen.Config{
+		Workload: workload.Config{Client: workload.Raw, Rate: 100, Topic: topic},
+		Do: func(ctx context.Context, c *cluster.Cluster, rec *history.Recorder) error {
+			ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+			defer cancel()
+			leader, err := awaitMessagesToPurge(ctx, c, topic)
+			if err != nil {
+				return err
+			}
+			return step(rec, "pause, purge, resume", leader.ID, func() error {
+				if err := leader.Pause(); err != nil {
+					return err
+				}
+				return errors.Join(abandonPurge(ctx, leader, topic), leader.Resume())
+			})
+		},
+	})
+}
+
+// awaitMessagesToPurge returns the leader once a topic has messages.
+func awaitMessagesToPurge(ctx context.Context, c *cluster.Cluster, topic string) (*cluster.Node, error) {
+	for ; ; time.Sleep(20 * time.Millisecond) {
+		leader, err := c.Leader(ctx)
+		if err != nil {
+			return nil, err
+		}
+		var plan api.Purge
+		err = leader.Admin(ctx, api.PlanPurge.Code, api.PurgeRequest{Topic: topic}, &plan)
+		if err == nil && plan.Messages > 0 {
+			return leader, nil
+		}
+	}
+}
+
+func abandonPurge(ctx context.Context, paused *cluster.Node, topic string) error {
+	responds := func(code int32) bool {
+		impatient, stop := context.WithTimeout(ctx, 100*time.Millisecond)
+		defer stop()
+		return paused.Admin(impatient, code, api.PurgeRequest{Topic: topic}, nil) == nil
+	}
+	for responds(api.PlanPurge.Code) { // The signal takes a moment to stop all threads.
+	}
+	if responds(api.PurgeTopic.Code) {
+		return errors.New("the paused leader has responded")
+	}
+	return nil
+}

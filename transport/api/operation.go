@@ -42,8 +42,8 @@ type Operation[Request, Response any] struct {
 	// include a deleted user, so the request must not reveal messages or keys, and a restart must undo its effect.
 	WhileCatchingUp bool
 
-	// Changes says that the operation changes something, so that each request gets a line in the audit log, and a node
-	// that has forwarded a request withdraws it when the caller gives up.
+	// Changes says that the operation changes something, so that each request gets a line in the audit log, and no node
+	// begins a request whose caller is known to have given up.
 	Changes bool
 	// OnlyReads, if it is set, picks the requests that change nothing after all.
 	OnlyReads func(Request) bool

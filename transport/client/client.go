@@ -83,13 +83,24 @@ func Connect(ctx context.Context, addr string) (net.Conn, error) {
 
 // Dial connects to a node's client address, with the options of ctx (With). It ends with ctx, or three seconds after
 // the addresses of the host are known.
+//
+// The connection is reset when it is closed or the process ends. After an orderly close, the kernel would go on trying
+// to deliver requests that have been given up, and a purge could arrive long after its command has failed.
 func Dial(ctx context.Context, addr string) (*Client, error) {
-	socket, err := Connect(ctx, addr)
+	options := OptionsOf(ctx)
+	open := options.open()
+	options.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		socket, err := open(ctx, network, address)
+		if tcp, ok := socket.(interface{ SetLinger(int) error }); ok {
+			_ = tcp.SetLinger(0) // It fails only for a closed socket.
+		}
+		return socket, err
+	}
+	socket, err := Connect(With(ctx, options), addr)
 	if err != nil {
 		return nil, err
 	}
 	c := NewClient(socket)
-	options := OptionsOf(ctx)
 	c.signer, c.secret = options.Credentials.signer(), options.CurrentSecret
 	return c, nil
 }

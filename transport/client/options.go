@@ -26,8 +26,8 @@ type Options struct {
 	// Check, if not nil, is asked by Client.Invoke with the options of its own context. It returns the request that is
 	// sent instead. Its error becomes the answer NO_PERMISSION, and nothing is sent.
 	Check func(cmd *remoting.Command) (*remoting.Command, error)
-	// Alone makes Cluster.InvokeAt send each request over a connection of its own, so that the request is withdrawn
-	// when its context ends.
+	// Alone makes a Cluster open a connection for each request to a leader, and for each call of InvokeAt. It is for a
+	// process that goes on after its caller has given up: a cached connection would still deliver the request.
 	Alone bool
 }
 

@@ -151,6 +151,7 @@ func (c *Console) work(to route, r *request) (any, error) {
 			"open the console of another node", c.cfg.NodeID)
 	}
 	options, working := c.cfg.Options, c.working[to.needs]
+	options.Alone = r.Method != http.MethodGet // A change that has failed must not arrive later.
 	if user := r.caller.user; user != nil {
 		options.Check = func(cmd *remoting.Command) (*remoting.Command, error) { return guard.Forward(user, cmd) }
 		if r.caller.may < administer {

@@ -15,8 +15,8 @@ import (
 )
 
 // Serve registers handlers on a server. Each request runs on a goroutine of its own, on the node that the declaration
-// of its operation names. Its context ends with the connection, so a request whose caller has given up is not carried
-// out later. A change is forwarded over a connection of its own, so that this also holds at the leader.
+// of its operation names. Its context ends with the connection. A change is not begun if its connection was reset, and
+// it is forwarded over a connection of its own, so that the leader also learns that the caller has given up.
 func (o *Service) Serve(s *transport.Server, handlers ...api.Handler) {
 	for _, h := range handlers {
 		s.Handle(h.Code, func(r transport.Responder, cmd *remoting.Command) {
@@ -36,6 +36,10 @@ func (o *Service) Serve(s *transport.Server, handlers ...api.Handler) {
 }
 
 func (o *Service) serveOrForward(ctx context.Context, h api.Handler, r transport.Responder, cmd *remoting.Command) {
+	if h.Changes && r.Conn.WasReset() { // The request has waited in the socket, for example while this node was paused.
+		r.ReplyError(remoting.ResponseSystemError, "the caller has given up")
+		return
+	}
 	if h.ServedBy == api.AskedNode {
 		serveHere(ctx, h, r, cmd)
 		return
