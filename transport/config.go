@@ -56,6 +56,9 @@ type Config struct {
 	OnFault func(error)
 	// Guard makes what checks the requests of a new connection. nil, or a nil Guard: all are served.
 	Guard func(*Conn) Guard
+	// IsChange picks the requests that are not begun once their client has reset the connection, which happens if they
+	// have waited in the socket of a paused node. One-way requests are always served. (none)
+	IsChange func(code int32) bool
 	// HTTP2 serves a connection whose peer speaks HTTP/2, and returns when it has ended. stream is its plain text.
 	// nil: only remoting is served. With it the server has TLS for HTTP/2 even if TLS is nil (tlsconn.Port.WithHTTP2).
 	HTTP2 func(c *Conn, stream net.Conn)
@@ -83,6 +86,9 @@ type Ticket interface {
 }
 
 func (cfg *Config) ensureDefaults() {
+	if cfg.IsChange == nil {
+		cfg.IsChange = func(int32) bool { return false }
+	}
 	cfg.MaxFrameBytes = cmp.Or(cfg.MaxFrameBytes, defaultMaxFrameBytes)
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, defaultIdleTimeout)
 	cfg.Workers = cmp.Or(cfg.Workers, defaultWorkers)

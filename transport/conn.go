@@ -411,6 +411,8 @@ func (s *Server) hand(h handler, answer Responder, cmd *remoting.Command) {
 	switch {
 	case h.handle == nil:
 		s.unsupported(answer)
+	case h.change && !cmd.IsOneWay() && answer.Conn.wasReset():
+		answer.ReplyError(remoting.ResponseSystemError, "the caller has given up")
 	case h.inline:
 		s.call(h.handle, answer, cmd)
 	case !s.workers.submit(job{handle: h.handle, answer: answer, cmd: cmd.Clone()}):

@@ -17,6 +17,7 @@ type Handler func(r Responder, cmd *remoting.Command)
 type handler struct {
 	handle Handler
 	inline bool
+	change bool // see Config.IsChange
 }
 
 // smallCodes covers the classic request codes; newer ones (200050…) are looked up in a map.

@@ -2,5 +2,5 @@
 
 package transport
 
-// WasReset reports false, because only Unix tells of a reset before the reader has reached it.
-func (c *Conn) WasReset() bool { return false }
+// wasReset reports false, because only Unix tells of a reset before the reader has reached it.
+func (c *Conn) wasReset() bool { return false }

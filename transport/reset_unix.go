@@ -4,9 +4,9 @@ package transport
 
 import "syscall"
 
-// WasReset reports whether the peer has reset the connection, or the socket is closed. It asks the kernel, so it knows
+// wasReset reports whether the peer has reset the connection, or the socket is closed. It asks the kernel, so it knows
 // that before the reader has got past the requests that arrived ahead of the reset.
-func (c *Conn) WasReset() bool {
+func (c *Conn) wasReset() bool {
 	socket, ok := c.socket.(syscall.Conn)
 	if !ok {
 		return false

@@ -84,10 +84,14 @@ func NewServer(cfg Config) *Server {
 // HandleInline registers a handler that runs on the connection's reader goroutine, in
 // arrival order: for handlers that never block. Its command is a view of the read buffer. Answers that it gives
 // at once are written together when the requests that came with this one are done.
-func (s *Server) HandleInline(code int32, h Handler) { s.handlers.set(code, handler{h, true}) }
+func (s *Server) HandleInline(code int32, h Handler) {
+	s.handlers.set(code, handler{handle: h, inline: true, change: s.cfg.IsChange(code)})
+}
 
 // Handle registers a handler for the worker pool; its command is a copy that it may keep.
-func (s *Server) Handle(code int32, h Handler) { s.handlers.set(code, handler{h, false}) }
+func (s *Server) Handle(code int32, h Handler) {
+	s.handlers.set(code, handler{handle: h, change: s.cfg.IsChange(code)})
+}
 
 // Codes lists the request codes that have a handler, in no order.
 func (s *Server) Codes() []int32 { return s.handlers.codes() }

@@ -41,7 +41,7 @@ type Rule struct {
 	Code                                       int32
 	For                                        Senders
 	Fresh, AlwaysChecked, CheckedAgain, Polled bool
-	WhileCatchingUp                            bool
+	WhileCatchingUp, Changes                   bool
 	// Needs returns an error if the body cannot be decoded.
 	Needs func(p Permissions, body []byte) error
 	// Audit returns the text for the audit log, and whether the request gets a line there.
@@ -65,6 +65,7 @@ func (op *Operation[Request, Response]) rule() Rule {
 		CheckedAgain:    op.CheckedAgain,
 		Polled:          op.Polled,
 		WhileCatchingUp: op.WhileCatchingUp,
+		Changes:         op.Changes,
 		Needs:           op.needs,
 		Audit:           op.audit,
 		AuditedName:     op.auditedName,

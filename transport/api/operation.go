@@ -42,8 +42,8 @@ type Operation[Request, Response any] struct {
 	// include a deleted user, so the request must not reveal messages or keys, and a restart must undo its effect.
 	WhileCatchingUp bool
 
-	// Changes says that the operation changes something, so that each request gets a line in the audit log, and no node
-	// begins a request whose caller is known to have given up.
+	// Changes says that the operation changes something, so that each request gets a line in the audit log, and is
+	// withdrawn if its caller gives up.
 	Changes bool
 	// OnlyReads, if it is set, picks the requests that change nothing after all.
 	OnlyReads func(Request) bool
@@ -91,7 +91,6 @@ type Handler struct {
 	Code       int32
 	ServedBy   ServedBy
 	Idempotent bool
-	Changes    bool
 	// Serve takes the body of a request, and returns the body of the response.
 	Serve func(ctx context.Context, body []byte) ([]byte, error)
 }
@@ -114,7 +113,7 @@ func (op *Operation[Request, Response]) Handler(carryOut func(context.Context, R
 		}
 		return json.Marshal(response)
 	}
-	return Handler{Code: op.Code, ServedBy: op.ServedBy, Idempotent: op.Idempotent, Changes: op.Changes, Serve: serve}
+	return Handler{Code: op.Code, ServedBy: op.ServedBy, Idempotent: op.Idempotent, Serve: serve}
 }
 
 // DecodeResponse reads the body that the operation's Handler has returned.

@@ -382,12 +382,11 @@ func (c *Cluster) tryLeader(
 	if err != nil {
 		return nil, false, err
 	}
-	client, release, err := c.borrow(ctx, addr)
+	client, err := c.Client(ctx, addr)
 	if err != nil {
 		c.forget(to, addr)
 		return nil, false, err
 	}
-	defer release()
 	if repeat {
 		var cancel context.CancelFunc
 		waiting, cancel = WithPatience(waiting, repeatTimeout+remoting.TransferTime(len(cmd.Body)))

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -116,7 +117,12 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *Console) serve(to route, w http.ResponseWriter, r *http.Request) {
+	now := time.Now()
+	w.Header().Set(timeHeader, strconv.FormatInt(now.UnixMilli(), 10))
 	who, err := c.admit(r, to)
+	if err == nil {
+		err = checkDeadline(r, now)
+	}
 	if err != nil {
 		writeError(w, err)
 		return
@@ -151,7 +157,7 @@ func (c *Console) work(to route, r *request) (any, error) {
 			"open the console of another node", c.cfg.NodeID)
 	}
 	options, working := c.cfg.Options, c.working[to.needs]
-	options.Alone = r.Method != http.MethodGet // A change that has failed must not arrive later.
+	options.Withdraw = r.Method == http.MethodPost
 	if user := r.caller.user; user != nil {
 		options.Check = func(cmd *remoting.Command) (*remoting.Command, error) { return guard.Forward(user, cmd) }
 		if r.caller.may < administer {

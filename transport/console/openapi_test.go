@@ -165,6 +165,9 @@ func describeRoute(s *schemas, to route) *openapi3.Operation {
 	if to.method == "POST" {
 		body := openapi3.NewRequestBody().WithRequired(true).WithJSONSchema(s.input(to.input))
 		op.RequestBody = &openapi3.RequestBodyRef{Value: body}
+		deadline := openapi3.NewHeaderParameter(deadlineHeader).WithSchema(openapi3.NewInt64Schema())
+		op.AddParameter(deadline.WithDescription("The request is refused if it arrives after this time of the " +
+			"node's clock, in milliseconds since 1970."))
 		return op
 	}
 	for _, p := range parametersOf(to.input) {

@@ -10,13 +10,12 @@ import (
 	"raftmq/transport/answer"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
 // Serve registers handlers on a server. Each request runs on a goroutine of its own, on the node that the declaration
-// of its operation names. Its context ends with the connection. A change is not begun if its connection was reset, and
-// it is forwarded over a connection of its own, so that the leader also learns that the caller has given up.
+// of its operation names. Its context ends with the connection, so a request that waits for a leader is not carried out
+// after its caller has given up.
 func (o *Service) Serve(s *transport.Server, handlers ...api.Handler) {
 	for _, h := range handlers {
 		s.Handle(h.Code, func(r transport.Responder, cmd *remoting.Command) {
@@ -36,10 +35,6 @@ func (o *Service) Serve(s *transport.Server, handlers ...api.Handler) {
 }
 
 func (o *Service) serveOrForward(ctx context.Context, h api.Handler, r transport.Responder, cmd *remoting.Command) {
-	if h.Changes && r.Conn.WasReset() { // The request has waited in the socket, for example while this node was paused.
-		r.ReplyError(remoting.ResponseSystemError, "the caller has given up")
-		return
-	}
 	if h.ServedBy == api.AskedNode {
 		serveHere(ctx, h, r, cmd)
 		return
@@ -48,9 +43,7 @@ func (o *Service) serveOrForward(ctx context.Context, h api.Handler, r transport
 	if h.ServedBy == api.HomeLeader {
 		router = o.cfg.Home
 	}
-	forwarding := client.OptionsOf(ctx)
-	forwarding.Alone = h.Changes
-	resp, err := router.Do(client.With(ctx, forwarding), leaderTimeout, cmd, func(context.Context) bool {
+	resp, err := router.Do(ctx, leaderTimeout, cmd, func(ctx context.Context) bool {
 		serveHere(ctx, h, r, cmd)
 		return true
 	})

@@ -12,6 +12,7 @@ import (
 	"raftmq/fsm"
 	"raftmq/membership/peers"
 	"raftmq/transport/api"
+	"raftmq/transport/auth/guard"
 	"raftmq/transport/client"
 	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
@@ -36,9 +37,22 @@ func (p *peerClient) dial(ctx context.Context, addr string) (*client.Client, err
 	return client.Dial(p.keys.With(ctx), addr)
 }
 
-// Ask sends a request to the node at an address.
+// Ask sends a request to the node at an address. An operator's change gets a connection of its own, because the shared
+// connection would still deliver the change after ctx has ended, for example when a network partition ends.
 func (p *peerClient) Ask(ctx context.Context, addr string, cmd *remoting.Command) (*remoting.Command, error) {
-	return p.conns.InvokeAt(p.keys.With(ctx), addr, cmd)
+	if guard.IsChange(cmd.Code) {
+		c, err := p.dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		defer c.Close()
+		return c.Invoke(ctx, cmd)
+	}
+	c, err := p.conns.Client(p.keys.With(ctx), addr)
+	if err != nil {
+		return nil, err
+	}
+	return c.Invoke(ctx, cmd)
 }
 
 // Forward sends a request to the leader.

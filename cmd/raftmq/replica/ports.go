@@ -17,6 +17,7 @@ import (
 	"raftmq/membership/peers"
 	"raftmq/transport"
 	"raftmq/transport/auth"
+	"raftmq/transport/auth/guard"
 	"raftmq/transport/grpc"
 	"raftmq/transport/published"
 
@@ -101,6 +102,7 @@ func (p *ports) newServers(
 		TLS:        p.cfg.Keys.ClientPort(),
 		Proxies:    p.cfg.Proxies(),
 		Guard:      guards,
+		IsChange:   guard.IsChange,
 		HTTP2:      calls.Serve,
 	}
 	p.server = transport.NewServer(cfg)

@@ -49,6 +49,12 @@ func asksForChecksum(cmd *remoting.Command) bool {
 	return cmd.Code == api.GetStatus.Code && len(cmd.Get(api.ChecksumToField)) > 0
 }
 
+// IsChange reports whether the requests with a code are an operator's changes, which the audit log lists.
+func IsChange(code int32) bool {
+	r := rules[code]
+	return r.change || r.operation != nil && r.operation.Changes
+}
+
 // WithoutRule lists the codes that Enforcing refuses to everybody because nobody has decided what they need.
 func WithoutRule(codes []int32) (names []string) {
 	for _, code := range codes {
