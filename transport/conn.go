@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"raftmq/commitlog/platform/tcpinfo"
 	"raftmq/transport/remoting"
 	"raftmq/transport/tlsconn"
 )
@@ -411,7 +412,7 @@ func (s *Server) hand(h handler, answer Responder, cmd *remoting.Command) {
 	switch {
 	case h.handle == nil:
 		s.unsupported(answer)
-	case h.change && !cmd.IsOneWay() && answer.Conn.wasReset():
+	case h.change && !cmd.IsOneWay() && tcpinfo.WasReset(answer.Conn.socket):
 		answer.ReplyError(remoting.ResponseSystemError, "the caller has given up")
 	case h.inline:
 		s.call(h.handle, answer, cmd)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/commitlog/platform/tcpinfo"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -23,7 +24,7 @@ func TestAChangeIsNotBegunAfterItsClientHasClosed(t *testing.T) {
 	for _, code := range []int32{blocking, change, oneWayChange, last} {
 		server.HandleInline(code, func(r Responder, _ *remoting.Command) {
 			began <- code
-			for code == blocking && !r.Conn.wasReset() && ctx.Err() == nil {
+			for code == blocking && !tcpinfo.WasReset(r.Conn.socket) && ctx.Err() == nil {
 				time.Sleep(time.Millisecond)
 			}
 			r.Reply(&remoting.Command{})

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/commitlog/platform/tcpinfo"
 	"raftmq/transport/remoting"
 )
 
@@ -139,6 +140,10 @@ func (s *session) readRequests(frames *frameReader) error {
 		r.kind, r.code, r.opaque, r.serialize = kindOf(cmd), cmd.Code, cmd.Opaque, cmd.Serialize
 		r.oneWay = cmd.IsOneWay() || cmd.IsResponse()
 		r.commitsTransaction = commitsTransaction(cmd)
+		if r.kind == once && !r.oneWay && tcpinfo.WasReset(s.client) {
+			r.free() // The request has waited in the socket, and a change must not follow long after its command's end.
+			continue
+		}
 		if cmd.Flag&remoting.FlagWantsProgress != 0 {
 			s.wantsProgress.Store(true)
 		}
