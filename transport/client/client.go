@@ -151,9 +151,6 @@ func (c *Client) Invoke(ctx context.Context, cmd *remoting.Command) (*remoting.C
 		r := <-answer
 		return r.resp, r.err
 	}
-	if OptionsOf(ctx).Withdraw {
-		_ = c.Close()
-	}
 	return nil, fmt.Errorf("client: request %d to %s: %w: %w", cmd.Code, c.socket.RemoteAddr(), ErrNoAnswer, ctx.Err())
 }
 

@@ -382,11 +382,12 @@ func (c *Cluster) tryLeader(
 	if err != nil {
 		return nil, false, err
 	}
-	client, err := c.Client(ctx, addr)
+	client, release, err := c.borrow(ctx, addr)
 	if err != nil {
 		c.forget(to, addr)
 		return nil, false, err
 	}
+	defer release()
 	if repeat {
 		var cancel context.CancelFunc
 		waiting, cancel = WithPatience(waiting, repeatTimeout+remoting.TransferTime(len(cmd.Body)))

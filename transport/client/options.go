@@ -26,9 +26,9 @@ type Options struct {
 	// Check, if not nil, is asked by Client.Invoke with the options of its own context. It returns the request that is
 	// sent instead. Its error becomes the answer NO_PERMISSION, and nothing is sent.
 	Check func(cmd *remoting.Command) (*remoting.Command, error)
-	// Withdraw makes Client.Invoke close the connection if its context ends before the response. It is for the changes
-	// of a process that keeps its connections, which would still deliver them. Other requests in flight then fail.
-	Withdraw bool
+	// Alone makes a Cluster open a connection for each request to a leader, and for each call of InvokeAt. It is for a
+	// process that goes on after its caller has given up: a cached connection would still deliver the request.
+	Alone bool
 }
 
 type optionsKey struct{}

@@ -11,7 +11,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -117,22 +116,25 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *Console) serve(to route, w http.ResponseWriter, r *http.Request) {
-	now := time.Now()
-	w.Header().Set(timeHeader, strconv.FormatInt(now.UnixMilli(), 10))
 	who, err := c.admit(r, to)
-	if err == nil {
-		err = checkDeadline(r, now)
-	}
 	if err != nil {
 		writeError(w, err)
 		return
 	}
+	ctx, cancel, err := withDeadline(r)
+	if err != nil {
+		tellTime(w)
+		writeError(w, err)
+		return
+	}
+	defer cancel()
 	// A caller that stalls must not keep an answer in memory. Connections of the HTTP server all have deadlines.
 	control, deadline := http.NewResponseController(w), time.Now().Add(4*answerTime)
 	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)
-	req := newRequest(r, who)
+	req := newRequest(r.WithContext(ctx), who)
 	answer, err := c.work(to, req)
 	time.Sleep(req.delay)
+	tellTime(w)
 	if err != nil {
 		writeError(w, err)
 		return
@@ -157,7 +159,7 @@ func (c *Console) work(to route, r *request) (any, error) {
 			"open the console of another node", c.cfg.NodeID)
 	}
 	options, working := c.cfg.Options, c.working[to.needs]
-	options.Withdraw = r.Method == http.MethodPost
+	options.Alone = r.Method == http.MethodPost // A change that has failed must not arrive later.
 	if user := r.caller.user; user != nil {
 		options.Check = func(cmd *remoting.Command) (*remoting.Command, error) { return guard.Forward(user, cmd) }
 		if r.caller.may < administer {
@@ -185,6 +187,8 @@ func (c *Console) work(to route, r *request) (any, error) {
 	switch {
 	case err == nil || ctx.Err() == nil || r.mistake != nil:
 		return answer, err
+	case errors.Is(context.Cause(ctx), errDeadline):
+		return nil, refuse(http.StatusServiceUnavailable, "%v: %v", errDeadline, err)
 	case errors.Is(context.Cause(ctx), client.ErrNoLeader):
 		return nil, refuse(http.StatusServiceUnavailable, "node %s knows no leader; the cluster's status says why",
 			c.cfg.NodeID)

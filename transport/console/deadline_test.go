@@ -20,7 +20,8 @@ func TestARequestAfterItsDeadlineIsRefused(t *testing.T) {
 		}{
 			{strconv.FormatInt(now-1500, 10), http.StatusPreconditionFailed, "arrived 1.5s after its deadline"},
 			{"soon", http.StatusBadRequest, "allowed: milliseconds since 1970"},
-			{strconv.FormatInt(now, 10), http.StatusServiceUnavailable, "knows no leader"},
+			{strconv.FormatInt(now+1000, 10), http.StatusServiceUnavailable, "the request's deadline has passed"},
+			{strconv.FormatInt(now+9000, 10), http.StatusServiceUnavailable, "knows no leader"},
 		} {
 			r := local("POST", "/v1/topics/orders/purge", "{}")
 			r.Header.Set(deadlineHeader, tc.deadline)
@@ -28,8 +29,8 @@ func TestARequestAfterItsDeadlineIsRefused(t *testing.T) {
 			if w.Code != tc.status || !strings.Contains(w.Body.String(), tc.text) {
 				t.Errorf("deadline %s: %d %s, want %d with %q", tc.deadline, w.Code, w.Body, tc.status, tc.text)
 			}
-			if got := w.Header().Get(timeHeader); got != strconv.FormatInt(now, 10) {
-				t.Errorf("deadline %s: the time is %q, want %d", tc.deadline, got, now)
+			if got := w.Header().Get(timeHeader); got != strconv.FormatInt(time.Now().UnixMilli(), 10) {
+				t.Errorf("deadline %s: the time is %q at %v", tc.deadline, got, time.Now())
 			}
 		}
 	})

@@ -40,19 +40,9 @@ func (p *peerClient) dial(ctx context.Context, addr string) (*client.Client, err
 // Ask sends a request to the node at an address. An operator's change gets a connection of its own, because the shared
 // connection would still deliver the change after ctx has ended, for example when a network partition ends.
 func (p *peerClient) Ask(ctx context.Context, addr string, cmd *remoting.Command) (*remoting.Command, error) {
-	if guard.IsChange(cmd.Code) {
-		c, err := p.dial(ctx, addr)
-		if err != nil {
-			return nil, err
-		}
-		defer c.Close()
-		return c.Invoke(ctx, cmd)
-	}
-	c, err := p.conns.Client(p.keys.With(ctx), addr)
-	if err != nil {
-		return nil, err
-	}
-	return c.Invoke(ctx, cmd)
+	options := client.OptionsOf(p.keys.With(ctx))
+	options.Alone = guard.IsChange(cmd.Code)
+	return p.conns.InvokeAt(client.With(ctx, options), addr, cmd)
 }
 
 // Forward sends a request to the leader.

@@ -58,7 +58,7 @@ export function collectMissing() {
 
 const answerMillis = 20000; // more than the node takes for any request
 
-/** @type {number | undefined} How many milliseconds the node's clock is ahead of the browser's clock. */
+/** @type {number | undefined} The node's clock is at least this many milliseconds ahead of the browser's clock. */
 let nodeAhead;
 
 /** @type {(path: string[], query?: Query, body?: string) => Promise<Blob>} With a body it is a POST. */
@@ -66,19 +66,18 @@ async function call(path, query, body) {
   const headers = new Headers(body ? {'Content-Type': 'application/json'} : {'Raftmq-Accept-Partial': 'true'});
   const missing = missingNow;
   if (token.get()) headers.set('Authorization', 'Bearer ' + token.get());
-  const sent = Date.now();
-  if (body && nodeAhead !== undefined) headers.set('Raftmq-Deadline', String(sent + nodeAhead + answerMillis));
+  if (body && nodeAhead !== undefined) headers.set('Raftmq-Deadline', String(Date.now() + nodeAhead + answerMillis));
   let answer, content;
   try {
     const signal = AbortSignal.timeout(answerMillis);
     answer = await fetch('../v1/' + address(path, query), {method: body ? 'POST' : 'GET', body, headers, signal});
+    const nodeTime = answer.headers.get('Raftmq-Time');
+    if (nodeTime) nodeAhead = Number(nodeTime) - Date.now();
     content = await answer.blob();
   } catch {
     const {node} = session;
     throw new Failure(0, node ? t('Node {node} does not respond.', {node}) : t('The node does not respond.'));
   }
-  const arrived = answer.headers.get('Raftmq-Time');
-  if (arrived) nodeAhead = Number(arrived) - sent;
   answer.headers.get('Raftmq-Missing-Broker-Groups')?.split(',').forEach(name => missing.add(name));
   if (answer.ok) return content;
   const error = content.type === 'application/json' && parse(await content.text()).error;
