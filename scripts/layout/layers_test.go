@@ -70,7 +70,7 @@ var rules = []struct {
 	},
 	{
 		of:     packages{"transport"},
-		only:   append(packages{"commitlog/throttle"}, wire...),
+		only:   append(packages{"commitlog/throttle", "commitlog/platform/tcpinfo"}, wire...),
 		reason: "connections do not know what their requests mean",
 	},
 	{
