@@ -107,11 +107,17 @@ func (svc MessageService) messageWithID(ctx context.Context, id, topic string) (
 	if i := slices.IndexFunc(all, func(m Message) bool { return strings.EqualFold(m.ID, id) }); i >= 0 {
 		return all[i : i+1], nil
 	}
-	// An id that names a former leader is accepted, unless the topic contradicts it or it may be of another group.
-	if len(brokers) == 1 && len(all) > 0 && (topic == "" || all[0].Topic == topic) {
+	// An id that names another host, such as a former leader or the node behind a gateway, is accepted, unless the
+	// topic contradicts it or it may be of another group.
+	if len(brokers) == 1 && len(all) > 0 && (topic == "" || all[0].belongsTo(topic)) {
 		return all, nil
 	}
 	return nil, err
+}
+
+// belongsTo reports whether a message is in a topic, or is a timer message that waits for that topic.
+func (m *Message) belongsTo(topic string) bool {
+	return m.Topic == topic || m.Topic == record.TimerTopic && m.Properties[record.PropertyRealTopic] == topic
 }
 
 // messageAt is the message at a physical offset, if there is one.

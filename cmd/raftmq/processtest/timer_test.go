@@ -45,6 +45,8 @@ func TestTimerCommandsKeepTeamsApart(t *testing.T) {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
+	// Behind a gateway, the list's ID names another host than the fetched message does.
+	n.as("ours", "timer recall --topic ours-t 0A000001"+id["ours"][8:])
 	n.as("ours", "timer recall --topic ours-t "+id["ours"])
 	if out := n.admin("timer list"); strings.Contains(out, "ours-t") || !strings.Contains(out, "theirs-t") {
 		t.Errorf("after the recall:\n%s", out)
