@@ -123,8 +123,10 @@ storm_suites() {
   suite 2 storm "${storm[@]}" "$(pick 250 10000)"
   # Four clusters with two broker groups have 28 nodes, which starve the process that serves their faulty disks.
   suite 2 storm-2 "${storm[@]}" "$(pick 200 10000)" --two-groups --clusters 2
-  # Each of the four clusters has another guest. On slow cores, they keep losing their leaders at the usual 100 ms.
-  suite 3 storm-secure "${storm[@]}" "$(pick 200 5000)" --secure --gateways --raft-timeout 300ms
+  # Four secure clusters starve that process too. They run two at a time, and each cluster has another guest. On slow
+  # cores, they keep losing their leaders at the usual 100 ms.
+  suite 3 storm-secure "${storm[@]}" "$(pick 200 5000)" --secure --gateways --raft-timeout 300ms --clusters 2 \
+    --rounds "$(pick 50 450)"
   suite 1 gateway-storm "${storm[@]}" "$(pick 100 2000)" --gateways
   suite 2 gateway-failover scripts/bench gateway failover --in-short --changes 12
 }
