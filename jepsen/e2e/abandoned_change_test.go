@@ -39,8 +39,8 @@ func abandonRemoval(ctx context.Context, c *cluster.Cluster, rec *history.Record
 	if err := awaitRefusalAsAlive(ctx, asked, kept); err != nil {
 		return err
 	}
-	if err := step(rec, "cut, remove, mend", asked.ID, func() error {
-		// The follower still hears the leader, so it goes on forwarding.
+	if err := step(rec, "partition, remove, heal", asked.ID, func() error {
+		// The follower still receives the leader's heartbeats, so it keeps forwarding requests.
 		if err := c.Network().Cut(asked.Index, leader.Index); err != nil {
 			return err
 		}

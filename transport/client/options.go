@@ -27,7 +27,7 @@ type Options struct {
 	// sent instead. Its error becomes the answer NO_PERMISSION, and nothing is sent.
 	Check func(cmd *remoting.Command) (*remoting.Command, error)
 	// Alone makes a Cluster open a connection for each request to a leader, and for each call of InvokeAt. It is for a
-	// process that goes on after its caller has given up: a cached connection would still deliver the request.
+	// long-running process, whose cached connection would still deliver a request that has timed out.
 	Alone bool
 }
 
